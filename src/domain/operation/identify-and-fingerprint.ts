@@ -36,6 +36,8 @@ export function firstAttempt(
       : payloadFingerprint(attempt.fingerprint, canonicalPayload(payload), paths, kind)
   // Null hides nothing, and a job's key usually follows from its payload. Both stay readable for the previous release.
   const isPlain = kind !== undefined || sameBytes(print.value, (noPayload ??= fingerprint(null)).value)
-  const asked = { ...print, key: isPlain ? undefined : operation.key }
-  return { ...attempt, fingerprint: asked }
+  const key = isPlain ? undefined : operation.key
+  // A spread copy that gains a member gets a hidden class of its own, which slows every later reader. Only the caller's object needs one.
+  const asked = payload === undefined ? { ...print, key } : Object.assign(print, { key })
+  return Object.assign(attempt, { fingerprint: asked })
 }

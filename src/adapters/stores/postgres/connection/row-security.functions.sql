@@ -1,6 +1,6 @@
 -- Row security that hides rows would make stored work look absent.
 
--- Raises EO014 if row security may hide rows of the tables whose names are like p_tables. Policies that let this role read
+-- Raises EO014 if row security may hide rows of the tables whose names are similar to p_tables. Policies that let this role read
 -- and change every row are accepted, and so are the application's own policies on the ledger.
 create or replace function :schema.refuse_hidden_rows(p_tables text)
   returns boolean
@@ -12,7 +12,7 @@ declare
 begin
   select pg_catalog.string_agg(c.relname, ', ' order by c.relname) into v_tables
     from pg_catalog.pg_class as c
-    where c.relnamespace = ':schema'::regnamespace and c.relkind = 'r' and c.relrowsecurity and c.relname like p_tables
+    where c.relnamespace = ':schema'::regnamespace and c.relkind = 'r' and c.relrowsecurity and c.relname similar to p_tables
       -- The schema may also hold tables of the application.
       and c.relname in ('audit', 'control', 'doubt', 'inbox', 'inbox_body', 'inbox_quarantine', 'inbox_version', 'inbox_waiting', 'job_event',
         'job_latest', 'ledger_entry', 'ledger_movement', 'migration', 'operation', 'outbox', 'outbox_history', 'outbox_kept', 'outbox_lane',
@@ -38,7 +38,8 @@ begin
 end
 $function$;
 
--- This function and the next are in SQL so that the planner inlines them: without row security they cost no call.
+-- This function and the next are in SQL so that the planner inlines them: without row security they cost no call. The server
+-- still looks up each function that they name, at each run.
 create or replace function :schema.sees_operations()
   returns boolean
   language sql
@@ -46,7 +47,7 @@ create or replace function :schema.sees_operations()
 as $function$
   select case when pg_catalog.row_security_active(':schema.operation'::regclass)
       or pg_catalog.row_security_active(':schema.step'::regclass)
-    then :schema.refuse_hidden_rows('operation') and :schema.refuse_hidden_rows('step') else true end
+    then :schema.refuse_hidden_rows('operation|step') else true end
 $function$;
 
 create or replace function :schema.sees_outbox()

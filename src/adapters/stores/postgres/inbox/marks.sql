@@ -9,8 +9,9 @@
 -- columns: xid, marks
 -- The usual gate, sent together with the handler's first statement. It aborts the transaction if the mark exists (23505)
 -- or the message is busy (a null id, 23502). It repeats the checks of the function `open` to save the call.
+-- With `select` instead of `values`, the server would set up a subquery at each run.
 insert into :schema.inbox as mark (id, consumer, source, message_id, fingerprint, member_digests, expires_at)
-select
+values (
   case
     -- If our BEGIN did not run, end the session. Otherwise the statements sent after this one would commit one by one.
     when pg_catalog.current_setting('transaction_deferrable') <> 'on'
@@ -25,7 +26,8 @@ select
     else :id::uuid
   end,
   :consumer::text, :source::text, :messageId::text, :fingerprint::bytea, :memberDigests::bytea,
-  pg_catalog.clock_timestamp() + :retentionMs::bigint * interval '1 millisecond'
+  pg_catalog.clock_timestamp() + :retentionMs::float8 * interval '1 millisecond'
+)
 returning pg_catalog.pg_current_xact_id()::text as xid;
 
 -- name: inbox.mark_first

@@ -16,19 +16,20 @@ select
   pg_catalog.pg_backend_pid() as pid;
 
 -- name: operation.gate
--- columns: time_limit, xid, pid
+-- columns: xid, pid
 -- The same, and takes the payload's lock, then the key's. If one is held, the function raises the error that names it.
 -- A record that row security hides would let the work run again, so `sees_operations` raises an error first.
+-- The limit is never null. It stands in the condition, because each column of an answer costs server and driver time.
 select
   case
-    when pg_catalog.current_setting('transaction_timeout', true) = '0'
-      and pg_catalog.current_setting('transaction_read_only') = 'off'
-      and pg_catalog.current_setting('transaction_deferrable') = 'on'
-    then pg_catalog.set_config('transaction_timeout', :limitMs::text, true)
-    else :schema.open(:limitMs::text)
-  end as time_limit,
-  case
-    when not :schema.sees_operations()
+    when case
+        when pg_catalog.current_setting('transaction_timeout', true) = '0'
+          and pg_catalog.current_setting('transaction_read_only') = 'off'
+          and pg_catalog.current_setting('transaction_deferrable') = 'on'
+        then pg_catalog.set_config('transaction_timeout', :limitMs::text, true)
+        else :schema.open(:limitMs::text)
+      end is null
+      or not :schema.sees_operations()
       or not pg_catalog.pg_try_advisory_xact_lock(:payloadLock::bigint)
       or not pg_catalog.pg_try_advisory_xact_lock(:keyLock::bigint)
     then :schema.gate(:id::uuid, :payloadLock::bigint, :keyLock::bigint, :limitMs::text)::xid8
@@ -52,6 +53,8 @@ where id = :id::uuid;
 -- name: operation.record
 -- A plain insert, so the primary key decides between two attempts (I1). It writes no row if the work has ended the
 -- transaction that was opened for it. The id is null only if BEGIN travels in the same batch.
+-- A volatile function such as clock_timestamp would keep the select as a subquery, for which the server sets up all columns of the
+-- table a second time.
 insert into :schema.operation (
   id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope,
   outcome_version, outcome, expires_at, response, response_expires_at, member_digests, links
@@ -59,8 +62,8 @@ insert into :schema.operation (
 select
   :id::uuid, :token::uuid, :state:::schema.operation_state, :fingerprintMode:::schema.operation_fingerprint_mode,
   :fingerprintKey::text, :fingerprint::bytea, :scope::text, :outcomeVersion::smallint,
-  :outcome::text, pg_catalog.clock_timestamp() + :retentionMs::bigint * interval '1 millisecond',
-  :response::bytea, pg_catalog.clock_timestamp() + :responseRetentionMs::bigint * interval '1 millisecond',
+  :outcome::text, pg_catalog.statement_timestamp() + :retentionMs::float8 * interval '1 millisecond',
+  :response::bytea, pg_catalog.statement_timestamp() + :responseRetentionMs::float8 * interval '1 millisecond',
   :memberDigests::bytea, :links::text
 where :transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8;
 
@@ -71,7 +74,7 @@ insert into :schema.operation (
 )
 select
   :id::uuid, :token::uuid, 'succeeded', 'canonical', :fingerprintKey::text, :fingerprint::bytea, :scope::text, 1,
-  :outcome::text, pg_catalog.clock_timestamp() + :retentionMs::bigint * interval '1 millisecond', :links::text
+  :outcome::text, pg_catalog.statement_timestamp() + :retentionMs::float8 * interval '1 millisecond', :links::text
 where pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8;
 
 -- name: operation.lookup
