@@ -31,6 +31,7 @@ export class LogWriter {
   #writing: Promise<void> = Promise.resolve()
   #wroteMs: number = Number.NEGATIVE_INFINITY
   #cancel: (() => void) | undefined
+  #isClosed = false
 
   constructor(port: EffectPort, lastId: number, rows: number, totals: () => Omit<OutputTotals, 'rows'>) {
     this.#port = port
@@ -54,11 +55,17 @@ export class LogWriter {
   /** The totals need a row. */
   changed(): void {
     this.#hasChanged = true
-    if (this.#cancel !== undefined) return
+    if (this.#cancel !== undefined || this.#isClosed) return
     const dueMs = this.#wroteMs + Math.max(BATCH_MS, this.#rows * MS_PER_ROW)
     // The rows of a failed write stay, and the write before the next result reports the error.
     const write = () => void this.flush().catch(() => {})
     this.#cancel = withoutWork(() => after(Math.max(0, dueMs - performance.now()), write))
+  }
+
+  /** From now on only `flush` writes. */
+  close(): void {
+    this.#isClosed = true
+    this.#cancel?.()
   }
 
   /** @throws {OnceError} LEASE_LOST, STORE_UNAVAILABLE. */

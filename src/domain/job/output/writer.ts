@@ -37,7 +37,13 @@ export function resumeOutput(port: EffectPort, rows: readonly StepRecord[]): voi
 export async function storeOutput({ output }: HeldLease, hasOutcome: boolean): Promise<void> {
   if (!(output instanceof OutputWriter)) return
   if (hasOutcome) output.compareHandler()
+  output.close()
   await output.flush()
+}
+
+/** An aborted step may end after its attempt, when the pool may be closed. The next owner takes its values back. */
+export function closeOutput({ output }: HeldLease): void {
+  if (output instanceof OutputWriter) output.close()
 }
 
 export class OutputWriter implements StepOutput {
@@ -116,6 +122,10 @@ export class OutputWriter implements StepOutput {
   /** @throws {OnceError} LEASE_LOST, STORE_UNAVAILABLE. */
   flush(): Promise<void> {
     return this.#log.flush()
+  }
+
+  close(): void {
+    this.#log.close()
   }
 
   begins({ step }: StepTry): void {

@@ -1,4 +1,4 @@
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createOnce } from '../../../../src/index.ts'
 import { inMemory, onPostgres } from '../../../support/books/places.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -55,6 +55,32 @@ test('a signal ends the following without an outcome, and so does a stop of the 
   leave.abort()
   expect((await left.ended()).events.length).toBe(1)
   await Promise.all([expect(stopped.done).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE' }), scene.once.stop()])
+})
+
+test('a call that a stop has aborted writes no output after its job is given back', async () => {
+  const [store, slow] = [(await (await onPostgres())()).connect(), new Latch()]
+  const once = createOnce({ store, quiet: true })
+  const kind = once.define('answer', {
+    key: (id: string) => id,
+    handler: (op) =>
+      op.effect('model', {
+        request: null,
+        call: () => (op.emit('one'), slow.wait()),
+        delivery: 'at-least-once',
+        attemptsMax: 2,
+      }),
+  })
+  await kind.add('answer-7f3a')
+  const worker = once.worker({ kinds: [kind], stopTimeoutMs: 0 })
+  await worker.start()
+  await slow.reached
+  const [writes, release] = [vi.spyOn(store.jobs, 'writeStep'), vi.spyOn(store.jobs, 'release')]
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'], shouldAdvanceTime: true })
+  onTestFinished(() => void vi.useRealTimers())
+  await worker.stop()
+  await vi.advanceTimersByTimeAsync(1_000)
+  const [released = 0] = release.mock.invocationCallOrder
+  expect([released > 0, writes.mock.invocationCallOrder.filter((order) => order > released)]).toEqual([true, []])
 })
 
 test('after a fail-over has lost rows, followers are told of the gap', async () => {
