@@ -41,8 +41,8 @@ async function needsAttention() {
 
 // #region stop
 async function stop() {
-  await new Promise((resolve) => server.close(resolve))
-  await once.close()
+  // Together, because a streamed response keeps the server open until once.close() ends it.
+  await Promise.all([new Promise((resolve) => server.close(resolve)), once.close()])
   await pool.end() // last: the parts need it to release their leases
   console.log('stopped')
 }

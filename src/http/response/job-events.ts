@@ -6,6 +6,7 @@
 
 import type { Entry } from '../../domain/job/follow/feed.ts'
 import type { Follower } from '../../domain/job/follow/feeds.ts'
+import { isOnceError } from '../../shared/errors.ts'
 import { after } from '../../shared/fake-timer-safe-waits.ts'
 import { type HeaderList, NO_BODY, type StatusResponse, type WholeResponse } from './response.ts'
 
@@ -22,6 +23,8 @@ const HEADERS: HeaderList = [
   ['content-type', 'text/event-stream'],
   ['cache-control', 'no-store, no-transform'],
   ['x-accel-buffering', 'no'],
+  // A caller that came back on the same socket would keep a closing server open.
+  ['connection', 'close'],
 ]
 
 /**
@@ -43,7 +46,8 @@ export function jobEvents(
     } catch (error) {
       failure = error
     }
-    if (!over.signal.aborted) yield lastText(await status(failure))
+    // After `once.close()`, the caller resumes at another process.
+    if (!over.signal.aborted && !isOnceError(failure, 'STORE_UNAVAILABLE')) yield lastText(await status(failure))
   }
   const source = texts()
   let stopTimer = () => {}

@@ -38,7 +38,7 @@ async function accepting(adapter: Adapter, handler: (op: LiveOp<unknown>) => unk
         await fetch(url + location, { headers: { 'x-tenant': 'acme', accept: 'text/event-stream', ...more } }),
       )
   }
-  return { store, url, post }
+  return { store, once, url, post }
 }
 
 const idsOf = ({ text }: Reading) => [...text.matchAll(/^id: (.*)$/gm)].map(([, id = '']) => id)
@@ -59,6 +59,7 @@ describe.for(ADAPTERS)('$name', (adapter) => {
     expect((await get({ 'x-tenant': 'other' })).status).toBe(404)
     slow.open()
     expect([await live.ended, live.headers.get('content-type')]).toEqual([true, 'text/event-stream'])
+    expect(live.headers.get('connection')).toBe('close')
     const [retry, first, second, end] = withoutIds(live).split('\n\n')
     expect([retry, first, second]).toEqual([
       'retry: 250',
@@ -87,6 +88,17 @@ test('a parked job ends the connection with its state, and without the id that s
   const live = await (await post())()
   await live.ended
   expect(withoutIds(live)).toBe('retry: 250\n\nretry: 10000\nevent: status\ndata: {"state":"unknown"}\n\n')
+})
+
+test('a stop of the process ends the connection without a last event, so that the caller resumes', async () => {
+  const slow = new Latch()
+  const { once, post } = await accepting(NODE, (op) => (op.emit('one'), slow.wait()))
+  const live = await (await post())()
+  await live.has('one')
+  await once.stop({ stopTimeoutMs: 0 })
+  expect(await live.ended).toBe(true)
+  expect(withoutIds(live)).toBe('retry: 250\n\nevent: output\ndata: {"step":null,"value":"one"}\n\n')
+  slow.open()
 })
 
 test('the followers of a job share the reads of its record', async () => {
