@@ -88,6 +88,24 @@ if (isRelease) {
     },
   )
 
+  test.skipIf(!installedForHeavy('chromium', hasChromium))(
+    'a Stop that arrives before its question still gives the credit back',
+    async () => {
+      const printed = await serve('answers')
+      const browser = await startChromium(join(root, 'profile-stop'))
+      onTestFinished(() => browser.kill())
+      const page = await browser.open(await printed(/(http:\S+)\n/))
+      page.setDefaultTimeout(120_000)
+      const early = page.waitForResponse('**/stop')
+      await page.route('**/answers', (route) => early.then(() => route.continue()))
+      await page.click('#ask')
+      await page.click('#stop')
+      expect((await early).status()).toBe(404)
+      await page.locator('#status', { hasText: /Stopped|Done/ }).waitFor()
+      expect(await page.textContent('#status')).toBe('Stopped. You have your credit back.')
+    },
+  )
+
   test('the test of the answers fails if a call retries by itself', async () => {
     const file = join(root, 'answers/answers.js')
     const code = await readFile(file, 'utf8')

@@ -29,13 +29,23 @@ await showCredits()
 
 async function follow(send) {
   element('prompt').value = send.label
-  element('stop').onclick = () => fetch(`/answers/${send.key}/stop`, { method: 'POST' })
+  element('stop').onclick = () => stop(send.key)
   setBusy(true)
   show('Waiting…')
   try {
     await showResult(await send())
   } finally {
     setBusy(false)
+  }
+}
+
+// A stop can arrive before its question, or while the job is locked.
+async function stop(key) {
+  const { onclick } = element('stop')
+  while (!element('stop').disabled && element('stop').onclick === onclick) {
+    const response = await fetch(`/answers/${key}/stop`, { method: 'POST' }).catch(() => {})
+    if (response?.ok) return
+    await new Promise((resolve) => setTimeout(resolve, 250))
   }
 }
 
