@@ -133,17 +133,25 @@ export const leasedMutants: readonly Mutant[] = [
     ],
   }),
   ...inFile('src/adapters/stores/postgres/job/leases.functions.sql', {
-    'group-completes-without-fence': [
-      'o.token = u.token and o.fence = coalesce(u.fence, p_fence[1])\n',
-      'o.token = u.token\n',
-      'test/adapters/stores/postgres/job/faults.heavy.test.ts',
-      'pipelined pool I3: of many operations that are completed at once, those with another fence are fenced',
-    ],
     'renew-without-fence': [
       'lease_ms, n)\n    join :schema.operation o on o.id = u.id and o.token = u.token and o.fence = u.fence',
       'lease_ms, n)\n    join :schema.operation o on o.id = u.id',
       SUITE,
       on(STALE),
+    ],
+  }),
+  ...inFile('src/adapters/stores/postgres/job/owner-writes.functions.sql', {
+    'group-completes-without-fence': [
+      'any(v_ending) then (\n          select true from :schema.operation job\n          where job.id = p_id[n] and job.token = p_token[n] and job.fence = p_fence[n]',
+      'any(v_ending) then (\n          select true from :schema.operation job\n          where job.id = p_id[n] and job.token = p_token[n]',
+      'test/adapters/stores/postgres/job/faults.heavy.test.ts',
+      'pipelined pool I3: of many operations that are completed at once, those with another fence are fenced',
+    ],
+    'group-of-steps-without-fence': [
+      'else (\n          select true from :schema.operation job\n          where job.id = p_id[n] and job.token = p_token[n] and job.fence = p_fence[n]',
+      'else (\n          select true from :schema.operation job\n          where job.id = p_id[n] and job.token = p_token[n]',
+      'test/adapters/stores/postgres/job/faults.heavy.test.ts',
+      'pipelined pool of many steps that are written at once, those with another fence are fenced',
     ],
   }),
   ...inFile('src/adapters/stores/postgres/job/steps.functions.sql', {
@@ -164,12 +172,6 @@ export const leasedMutants: readonly Mutant[] = [
       'is null and false then\n  end if;\n  perform',
       'test/adapters/stores/postgres/job/jobs.test.ts',
       'B110: a step whose work gets commit past tx is not stored',
-    ],
-    'group-of-steps-without-fence': [
-      'from given u join :schema.operation o on o.id = u.id and o.token = u.token and o.fence = u.fence',
-      'from given u join :schema.operation o on o.id = u.id and o.token = u.token',
-      'test/adapters/stores/postgres/job/faults.heavy.test.ts',
-      'pipelined pool of many steps that are written at once, those with another fence are fenced',
     ],
   }),
   ...inFile('src/adapters/stores/postgres/job/inserts.functions.sql', {
@@ -250,13 +252,15 @@ export const leasedMutants: readonly Mutant[] = [
       'not while the last attempt may still be under way',
     ],
   }),
-  ...inFile('src/domain/effect/perform.ts', {
+  ...inFile('src/domain/effect/store-answer.ts', {
     'late-answer-dropped': [
-      'if (!isStored) await this.submit(known, value)',
+      'if (!(error instanceof Suspended || isStoredRefusal(error))) await this.submit(known, value)',
       '',
       'test/domain/job/late-answer.test.ts',
       'I5, I11: an owner that finds itself replaced when it stores its answer has the answer stored as proof',
     ],
+  }),
+  ...inFile('src/domain/effect/perform.ts', {
     'changed-own-key-is-sent': [
       'const known = resumed(effect, state,',
       'const known = resumed({ ...effect, providerKey: key ?? effect.providerKey }, state,',
@@ -264,8 +268,8 @@ export const leasedMutants: readonly Mutant[] = [
       'memory R16, I10: with keyed, a key that changes between attempts is reported, and the first one is sent again',
     ],
     'key-made-anew-for-each-attempt': [
-      'idempotencyKey: known.providerKey,\n      attempt: known.attempts,\n      signal,',
-      'idempotencyKey: this.#keyOf(known.attempts),\n      attempt: known.attempts,\n      signal,',
+      'const call = { idempotencyKey: known.providerKey,',
+      'const call = { idempotencyKey: this.#keyOf(known.attempts),',
       'test/domain/job/run-memory.test.ts',
       'R16, I10: a keyed effect whose answer was lost is charged once',
     ],

@@ -11,7 +11,7 @@ import { expect, test } from 'vitest'
 import { encryptedWaiting } from '../../src/domain/encrypted/inbox-message.ts'
 import { waitingRows } from '../../src/domain/listener/outbox-to-inbox-rows.ts'
 import { keyRing } from '../../src/encryption/key-ring.ts'
-import { type Database, NAMES, onMongo, onPostgres, shopOn } from '../domain/listener/shared-body.scene.ts'
+import { type Database, NAMES, onMongo, onPostgres, shopOn } from '../domain/listener/shared-body-scene.ts'
 import { sharedMongo } from '../support/mongodb.ts'
 import { keyOf } from '../support/scenes/card.ts'
 

@@ -1,5 +1,6 @@
 /** A database on which three listeners take a topic, for processes of today and of 0.6.0. */
 import { randomUUID } from 'node:crypto'
+import type { Db } from 'mongodb'
 import pg from 'pg'
 import { onTestFinished } from 'vitest'
 import { mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
@@ -12,14 +13,20 @@ import { columnsWith, mongoCellsWith } from '../../support/dump.ts'
 import { advance as advanceMongo, reusedDatabase } from '../../support/mongodb.ts'
 import { advance } from '../../support/tables.ts'
 
-export const TODAY = { createOnce, postgres, mongodb }
-export const NAMES = ['mail', 'sales', 'stock']
+interface Release {
+  readonly createOnce: typeof createOnce
+  readonly postgres: typeof postgres
+  readonly mongodb: typeof mongodb
+}
+
+export const TODAY: Release = { createOnce, postgres, mongodb }
+export const NAMES: readonly string[] = ['mail', 'sales', 'stock']
 export const CARD = 'card-4242-4242'
 
 export type Keys = Pick<OnceOptions<unknown>, 'encryption'>
 
 export interface Database {
-  readonly storeOf: (release: typeof TODAY) => Store<unknown>
+  readonly storeOf: (release: Release) => Store<unknown>
   /** The number of shared bodies. */
   readonly bodies: () => Promise<number>
   /** The places that have the text, as `table.column`. */
@@ -40,7 +47,7 @@ export async function onPostgres(): Promise<Database & { readonly pool: pg.Pool 
   }
 }
 
-export async function onMongo(url: string | undefined) {
+export async function onMongo(url: string | undefined): Promise<Database & { readonly db: Db }> {
   const { db } = await reusedDatabase(url)
   const database: Database = {
     storeOf: (release) => release.mongodb(db, { answerTimeoutMs: 60_000 }) as Store<unknown>,
@@ -51,15 +58,29 @@ export async function onMongo(url: string | undefined) {
   return { ...database, db }
 }
 
-export const orderOf = (customer: string, bytes: number = SHARED_BYTES_MIN) => ({
+export const orderOf = (customer: string, bytes: number = SHARED_BYTES_MIN): Record<string, string> => ({
   customer,
   card: CARD,
   note: 'x'.repeat(bytes),
 })
 
-export async function shopOn(database: Database, keys: Keys = {}) {
+type Listening = [names: readonly string[], more?: Partial<LiveListener<unknown>>, process?: LiveOnce<unknown>]
+
+interface Shop extends Database {
+  readonly once: LiveOnce<unknown>
+  readonly inbox: Store<unknown>['inbox']
+  readonly got: Record<string, unknown[]>
+  readonly warnings: Warning[]
+  readonly processOf: (release: Release, own?: Keys) => LiveOnce<unknown>
+  readonly listen: (...given: Listening) => ReturnType<LiveOnce<unknown>['listen']>
+  readonly workOff: (...given: Listening) => Promise<void>
+  readonly add: (payloads: readonly object[], orderingKey?: string) => Promise<string[]>
+  readonly waiting: () => Promise<number>
+}
+
+export async function shopOn(database: Database, keys: Keys = {}): Promise<Shop> {
   const warnings: Warning[] = []
-  function processOf(release: typeof TODAY, own: Keys = keys): LiveOnce<unknown> {
+  function processOf(release: Release, own: Keys = keys): LiveOnce<unknown> {
     const once = release.createOnce({ store: database.storeOf(release), onEvent: (one) => warnings.push(one), ...own })
     onTestFinished(() => once.close())
     return once
@@ -77,7 +98,7 @@ export async function shopOn(database: Database, keys: Keys = {}) {
     })
     return process.listen(Object.fromEntries(names.map((name) => [name, listenerOf(name)])))
   }
-  async function workOff(...given: Parameters<typeof listen>): Promise<void> {
+  async function workOff(...given: Listening): Promise<void> {
     const listeners = await listen(...given)
     await listeners.drain()
     await listeners.stop()

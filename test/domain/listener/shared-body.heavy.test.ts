@@ -24,7 +24,7 @@ import {
   orderOf,
   shopOn,
   TODAY,
-} from './shared-body.scene.ts'
+} from './shared-body-scene.ts'
 
 const OLD = await codeOf<typeof TODAY>(PREVIOUS, ['mongodb'])
 const ACT = { actor: 'ann', reason: 'test' }

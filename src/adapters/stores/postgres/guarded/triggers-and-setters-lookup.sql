@@ -23,7 +23,8 @@ with recursive routine as (
 select
   exists (
     select from pg_catalog.pg_trigger
-    where tginitdeferred and tgname not in ('ledger_entry_moved', 'ledger_entry_opposite', 'inbox_wake_renumbered', 'step_doubt_events')
+    where tginitdeferred and tgname not in ('ledger_entry_moved', 'ledger_entry_opposite', 'inbox_wake_renumbered', 'inbox_leave_body',
+      'step_doubt_events')
   ) as has_deferred,
   pg_catalog.to_json(array(
     select pg_catalog.json_build_array(source, pg_catalog.array_agg(case when caller.is_trigger then '' else caller.name end))
