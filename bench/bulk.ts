@@ -27,12 +27,12 @@ export async function bulkSuite({ say, messages = 1_000_000 }: SuiteOptions): Pr
     const once = core.createOnce({ store: stores.postgres(pool), quiet: true })
     await once.migrate()
     const results: Result[] = []
-    for (const of of ['inbox', 'outbox'] as const) {
-      await pool.query(FILL[of], [messages])
+    for (const part of ['inbox', 'outbox'] as const) {
+      await pool.query(FILL[part], [messages])
       await pool.query('vacuum analyze')
       const record = (name: string, value: number, unit: string, direction: Result['direction']) =>
         results.push(
-          valueResult({ name: `bulk-${of}-${name}`, value, unit, direction, quartiles: [value, value], pairs: 1 }, say),
+          valueResult({ name: `bulk-${part}-${name}`, value, unit, direction, quartiles: [value, value], pairs: 1 }, say),
         )
       const beganMs = performance.now()
       let countedMs = 0
@@ -44,7 +44,7 @@ export async function bulkSuite({ say, messages = 1_000_000 }: SuiteOptions): Pr
         heap[half] = Math.min(heap[half], process.memoryUsage().heapUsed)
       }
       const options = { actor: 'bench', reason: 'bench', perSecond: 100_000, onProgress }
-      const { done } = await once.admin.bulk('redrive', { of }, options)
+      const { done } = await once.admin.bulk('redrive', { of: part }, options)
       if (done !== messages) throw new Error(`${done} of ${messages} messages were redriven`)
       record('count', Math.round((1_000 * done) / (countedMs - beganMs)), 'rows/s', 'higher')
       record('redrive', Math.round((1_000 * done) / (performance.now() - countedMs)), 'rows/s', 'higher')
