@@ -34,14 +34,29 @@ export class JobOutput {
   async read(body: ReadableStream<Uint8Array>): Promise<void> {
     const reader = body.getReader()
     const decoder = new TextDecoder()
-    let rest = ''
-    for (let read = await reader.read(); !read.done; read = await reader.read()) {
-      const blocks = (rest + decoder.decode(read.value, { stream: true })).split('\n\n')
-      rest = blocks.pop() ?? ''
-      const before = this.lastId
-      for (const block of blocks) this.#take(block)
-      if (this.lastId !== before) this.#report()
-      if (this.thrown !== undefined) return await reader.cancel()
+    let [rest, reportedId] = ['', this.lastId]
+    let timer: ReturnType<typeof setTimeout> | undefined
+    const report = () => {
+      clearTimeout(timer)
+      timer = undefined
+      if (this.lastId === reportedId || this.thrown !== undefined) return
+      reportedId = this.lastId
+      this.#report()
+      if (this.thrown !== undefined) reader.cancel().catch(() => {})
+    }
+    try {
+      for (let read = await reader.read(); !read.done; read = await reader.read()) {
+        const text = decoder.decode(read.value, { stream: true })
+        rest += text
+        if (!text.includes('\n')) continue
+        const blocks = rest.split('\n\n')
+        rest = blocks.pop() ?? ''
+        for (const block of blocks) this.#take(block)
+        // A report has all values, so one for each chunk would make a long backlog quadratic.
+        timer ??= setTimeout(report)
+      }
+    } finally {
+      report()
     }
   }
 

@@ -1,6 +1,7 @@
 /** The output of an accepted job at its status URL, on every framework, and as the client follows it. */
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createOperation } from '../../../src/client/index.ts'
+import { JobOutput, type OnOutput } from '../../../src/client/job-output.ts'
 import { createOnce, type LiveOp } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -144,6 +145,14 @@ test('the client follows a job across broken connections, and drops the values t
   const result = await sending
   expect(values).toEqual(['started', 'ä2', 'b2'])
   expect(result.state === 'completed' && (await result.response.json())).toBe('whole')
+})
+
+test('a backlog that arrives in many chunks is reported once', async () => {
+  const events = [1, 2, 3].map((id) => `id: ${id}\nevent: output\ndata: {"step":null,"value":"ä${id}"}\n\n`)
+  const chunks = [...Buffer.from(events.join(''))].map((byte) => Uint8Array.of(byte))
+  const onOutput = vi.fn<OnOutput>()
+  await new JobOutput(onOutput).read(ReadableStream.from(chunks))
+  expect(onOutput.mock.calls).toEqual([[['ä1', 'ä2', 'ä3'], { isTruncated: false }]])
 })
 
 test('an error of onOutput rejects the call', async () => {
