@@ -32,7 +32,10 @@ export async function bulkSuite({ say, messages = 1_000_000 }: SuiteOptions): Pr
       await pool.query('vacuum analyze')
       const record = (name: string, value: number, unit: string, direction: Result['direction']) =>
         results.push(
-          valueResult({ name: `bulk-${part}-${name}`, value, unit, direction, quartiles: [value, value], pairs: 1 }, say),
+          valueResult(
+            { name: `bulk-${part}-${name}`, value, unit, direction, quartiles: [value, value], pairs: 1 },
+            say,
+          ),
         )
       const beganMs = performance.now()
       let countedMs = 0

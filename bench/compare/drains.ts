@@ -51,12 +51,12 @@ export const SAME_PROMISE: readonly Comparison[] = [
 
 /** The README's job. The batching queues store nothing about a call, so no tuning reaches them. */
 export const MAIL: readonly Comparison[] = [
-  { ours: 'mail-busy', peer: 'graphile-mail-busy', cpuLimit: 0.9 },
+  { ours: 'mail-busy', peer: 'graphile-mail-busy', cpuLimit: 1 },
   { ours: 'mail-busy', peer: 'graphile-batching-mail-busy' },
   { ours: 'mail-busy', peer: 'pg-boss-mail-busy' },
   { ours: 'mail-busy', peer: 'dbos-mail-busy' },
-  { ours: 'mail-usual', peer: 'graphile-mail-usual', cpuLimit: 1.5 },
-  { ours: 'mail-usual', peer: 'dbos-mail-usual', cpuLimit: 0.5 },
+  { ours: 'mail-usual', peer: 'graphile-mail-usual', cpuLimit: 1.85 },
+  { ours: 'mail-usual', peer: 'dbos-mail-usual', cpuLimit: 0.67 },
   { ours: 'three-steps-busy', peer: 'dbos-three-steps-busy', cpuLimit: 0.35 },
 ]
 

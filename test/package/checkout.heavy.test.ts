@@ -1,7 +1,7 @@
 /** The shop of docs/guides/checkout.md, with Stripe's SDK against the stand-in. */
 import { createHmac } from 'node:crypto'
 import pg from 'pg'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Event, Fault, Refund } from '../../examples/starters/checkout/stand-in.ts'
 import { notApplied } from '../../src/index.ts'
 import { cellsWith } from '../support/dump.ts'
@@ -31,7 +31,7 @@ const typesOfNotices = ({ merchant }: SeatShop) => merchant.notices.map(({ body 
 const lastEvent = ({ standIn }: SeatShop) => standIn.events.at(-1) as Event
 
 describe('an order', () => {
-  test("takes at most 25 round trips, from its request to the merchant's notice", async () => {
+  test("takes at most 21 round trips besides its claims, from its request to the merchant's notice", async () => {
     const wire = Promise.withResolvers<[CountingProxy, pg.Client]>()
     const shop = await SeatShop.open(async (url) => {
       const counting = await countingProxy(url)
@@ -43,9 +43,12 @@ describe('an order', () => {
     const jobs = async (where: string) =>
       (await observer.query(`select from effectively_once.operation where ${where}`)).rowCount
     await shop.workWithoutPolls()
+    const queries = vi.spyOn(pg.Client.prototype, 'query')
+    onTestFinished(() => queries.mockRestore())
     const counts: number[] = []
     // The least of several, because the worker also checks the server now and then.
-    for (let seat = 0; seat < 6; seat++) {
+    for (let seat = 0; seat < 8; seat++) {
+      queries.mockClear()
       const { roundTrips } = await proxy.count(async () => {
         const order = await shop.order(`A${seat}`)
         await eventually('the job waits', async () => (await jobs('waits_until = due_at')) === 1)
@@ -53,10 +56,12 @@ describe('an order', () => {
         await shop.deliver([lastEvent(shop)])
         await eventually('the notice is sent', async () => (await jobs("expires_at = 'infinity'")) === 0)
       })
-      counts.push(roundTrips)
+      // Three claims suffice, but a notification that comes during one causes another.
+      const claims = queries.mock.calls.filter(([query]) => String(Object(query).text).includes('job.claim_due'))
+      counts.push(roundTrips - claims.length)
     }
     await observer.end()
-    expect([shop.merchant.notices.length, Math.min(...counts) <= 25], counts.join()).toEqual([6, true])
+    expect([shop.merchant.notices.length, Math.min(...counts) <= 21], counts.join()).toEqual([8, true])
   })
 
   test('gives its client the secret without storing it, and is sold only after 3-D Secure', async () => {

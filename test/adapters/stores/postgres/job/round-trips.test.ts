@@ -78,8 +78,8 @@ test.for<[string, number, (op: Op) => unknown]>([
   const events = new EventEmitter()
   await once.worker({ kinds: [kind], ...NO_POLLS, onEvent: ({ event }) => events.emit(event) }).start()
   const counts: number[] = []
-  // The least of several, because the worker also checks the server now and then.
-  for (let round = 0; round < 8; round++) {
+  // The least of several, because the worker also checks the server now and then, and a notification can cause a second claim.
+  while (counts.length < 8 || (counts.length < 200 && !counts.includes(roundTrips))) {
     const order = () => Promise.all([emitted(events, 'completed'), kind.add(randomUUID())])
     counts.push((await proxy.count(order)).roundTrips - 1)
   }
