@@ -220,7 +220,9 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
 
     test('R41: a document of a newer format is refused', async () => {
       const samples = await loaded(NEWEST)
-      await database.db.collection(PREFIX + name).updateMany({}, { $inc: { format: 1 } })
+      // A waiting message with a shared body has format 2: ./shared-bodies.heavy.test.ts.
+      const format = name === 'inbox_waiting' ? 2 : 1
+      await database.db.collection(PREFIX + name).updateMany({}, { $inc: { format } })
       await expect(read(appOn(database.db), samples)).rejects.toMatchObject({ code: 'SCHEMA_NEWER' })
     })
   })

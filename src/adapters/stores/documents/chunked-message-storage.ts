@@ -78,13 +78,13 @@ export class HeldMessages {
   /** Undefined if the message is gone. */
   async read<K extends Held>(kind: K, id: string): Promise<(Read<DocumentKinds[K]> & Content) | undefined> {
     const first = await this.#documents.getWhole(kind, id)
-    if (first !== undefined) refuseNewer(first)
+    if (first !== undefined) refuseNewer(first, kind === 'waiting' ? SHARING_FORMAT : HOLDING_FORMAT)
     if (first === undefined || first.pieces === null) return first
     const parts = [first.body]
     for (const pieceId of first.pieces.isShared ? [sharedPieceId(first.pieces.id)] : pieceIds(first)) {
       const piece = await this.#documents.getWhole('piece', pieceId)
       if (piece === undefined) return undefined
-      refuseNewer(piece)
+      refuseNewer(piece, HOLDING_FORMAT)
       parts.push(piece.body)
     }
     return { ...first, body: Buffer.concat(parts) }
@@ -117,9 +117,8 @@ export class HeldMessages {
   }
 }
 
-function refuseNewer({ format }: Pick<HeldMessage, 'format'>): void {
-  if (format > SHARING_FORMAT)
-    throw new OnceError('SCHEMA_NEWER', `A later release has stored a message, in format ${format}`)
+function refuseNewer({ format }: Pick<HeldMessage, 'format'>, newest: number): void {
+  if (format > newest) throw new OnceError('SCHEMA_NEWER', `A later release has stored a message, in format ${format}`)
 }
 
 function sharedPieceId(id: string): string {

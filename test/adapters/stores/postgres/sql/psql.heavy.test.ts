@@ -27,6 +27,7 @@ const BY_NAME: Readonly<Record<string, string>> = {
   audit: 'effectively_once.audit',
   'control.pause part': 'kind',
   'job.effect_decided state': 'done',
+  'job.seal_answer state': 'done',
   'job.write_step state': 'done',
   'job.store_step state': 'done',
   'job.view query': '{}',

@@ -12,7 +12,7 @@ import type { PostgresMoves } from './store.ts'
 /** Each has a trigger `NAME_keep`, which only the table's owner can turn off. */
 const APPEND_ONLY = ['ledger_movement', 'ledger_entry', 'audit']
 /** By name, because the application's tables may share the schema. Steps and events go with their operation. */
-const TABLES = `operation undo unaccounted repeat inbox inbox_waiting inbox_quarantine inbox_version
+const TABLES = `operation undo unaccounted repeat inbox inbox_waiting inbox_body inbox_quarantine inbox_version
   outbox outbox_parked outbox_quarantine outbox_history outbox_kept outbox_slot control doubt`.split(/\s+/)
 /** The line of progress that names the environment. */
 const ENVIRONMENT_ID = '00000000-0000-0000-0000-000000000000'
