@@ -23,6 +23,18 @@ const SMALL = { windowBits: 11, memLevel: 4, chunkSize: 1_024 }
 /** Loaded at first use, like ../../shared/crypto.ts. */
 const zlib = () => process.getBuiltinModule('node:zlib')
 
+/** The payloads of a route have few shapes, and setting zlib up costs more than all digests of a small one. */
+const shapes: Map<string, Buffer> = new Map()
+const SHAPES_MAX = 200
+const SHAPE_CHARS_MAX = 8_192
+
+function deflated(json: string): Buffer {
+  const deflate = () => zlib().deflateRawSync(json, SMALL)
+  if (json.length > SHAPE_CHARS_MAX) return deflate()
+  if (shapes.size >= SHAPES_MAX) shapes.clear()
+  return shapes.getOrInsertComputed(json, deflate)
+}
+
 /** @param tree - Its digests are hexadecimal. */
 export function packed(tree: Tree): Buffer {
   const digests: string[] = []
@@ -31,7 +43,7 @@ export function packed(tree: Tree): Buffer {
     digests.push(node)
     return 0
   })
-  const names = zlib().deflateRawSync(json, SMALL)
+  const names = deflated(json)
   const share = Math.floor((TREE_BYTES_MAX - HEAD_BYTES - names.length) / digests.length)
   const digestBytes = Math.max(DIGEST_BYTES_MIN, Math.min(share, DIGEST_BYTES_MAX))
   const head = Buffer.of(digestBytes, 0, 0)
