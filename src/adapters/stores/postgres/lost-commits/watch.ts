@@ -36,11 +36,12 @@ export function watchOf(host: WitnessHost): Watch {
   const bySchema = watches.get(pool) ?? new Map<string, Watch>()
   if (!watches.has(pool) && 'on' in pool && typeof pool.on === 'function') {
     // A new or a broken connection may mean a new server, also for a process that has no more work.
-    const raiseIfRecent = () => {
-      for (const watch of bySchema.values()) watch.raiseIfRecent()
-    }
-    pool.on('connect', raiseIfRecent)
-    pool.on('error', raiseIfRecent)
+    pool.on('connect', () => {
+      for (const watch of bySchema.values()) watch.connected()
+    })
+    pool.on('error', () => {
+      for (const watch of bySchema.values()) watch.disconnected()
+    })
   }
   const watch = bySchema.get(settings.schema) ?? new Watch(host)
   watches.set(pool, bySchema.set(settings.schema, watch))
@@ -60,6 +61,8 @@ export class Watch {
   #hasWritten = false
   #wroteAtMs = 0
   #isDue = false
+  /** A connection has broken since the last raise. */
+  #isCutOff = false
   #failures = 0
   #raising: Promise<void> | undefined
   #checking: Promise<boolean> | undefined
@@ -80,8 +83,20 @@ export class Watch {
     if (this.#isDue && this.#attempts.push(attempt) > 2 * ATTEMPTS_KEPT) this.#attempts.splice(0, ATTEMPTS_KEPT)
   }
 
-  raiseIfRecent(): void {
-    if (this.#raising === undefined && Date.now() - this.#wroteAtMs < RECENT_MS) this.#raiseSoon()
+  disconnected(): void {
+    this.#isCutOff = true
+    if (this.#mayShow) this.#raiseSoon()
+  }
+
+  /** After a break it raises at once: only this process knows its lost jobs, and their callers are about to start them again. */
+  connected(): void {
+    if (!this.#mayShow) return
+    this.#raiseSoon()
+    if (this.#isCutOff && this.#isDue && mayCheckInBackground()) detached(() => void this.#raise().catch(() => {}))
+  }
+
+  get #mayShow(): boolean {
+    return this.#raising === undefined && Date.now() - this.#wroteAtMs < RECENT_MS
   }
 
   /** Sends a statement that calls `server_is_checked`. Returns undefined if it has to wait. */
@@ -129,7 +144,9 @@ export class Watch {
     try {
       await this.#raising
       this.#failures = 0
+      this.#isCutOff = false
     } catch (error) {
+      this.#isCutOff = true
       this.#attempts.unshift(...attempts.slice(-ATTEMPTS_KEPT))
       this.#hasWritten ||= hasWritten
       throw error
