@@ -203,7 +203,7 @@ test("the read-only role can write no table, also not through a function that ha
   expect(rows.map(({ name }) => name)).toEqual([...reading, ...guarded].sort())
   for (const call of [
     'server_see()',
-    `server_doubt_starts('[]', 0, 0)`,
+    `server_doubt_starts(gen_random_uuid(), '{}', 0, 0)`,
     'server_check(null, false)',
     'server_raise(null, null, null, null, null, false)',
   ])

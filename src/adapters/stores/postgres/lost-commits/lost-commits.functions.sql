@@ -35,10 +35,12 @@ begin
     return;
   end if;
   update :schema.server_start set claimed_at = coalesce(claimed_at, clock_timestamp()) where checked_at is null;
-  -- A process that lives raises its counter within seconds. One whose connections are silent needs longer.
+  -- A process that lives raises its counter within seconds. One whose connections are silent needs longer, and after a proven loss
+  -- it is worth the wait: only that process knows which lost jobs it has run, and their callers are starting them again.
   select bool_or(clock_timestamp() < claimed_at + case
-      when change in ('restart', 'recovery') or is_lost then interval '0'
-      when change = 'hidden' or awaited = '{}' then interval '3 seconds'
+      when is_lost and awaited <> '{}' then interval '30 seconds'
+      when change = 'restart' and not is_lost then interval '0'
+      when change in ('hidden', 'recovery') or awaited = '{}' then interval '3 seconds'
       else interval '10 seconds' end),
       floor(extract(epoch from min(lost_from) filter (where :schema.server_verdict(server) = 'lost')) * 1000),
       ceil(extract(epoch from max(claimed_at)) * 1000)
@@ -76,6 +78,7 @@ $function$;
 
 -- Raises a process's counter. At its first visit to a server, it first compares what another server had confirmed to it: the counter
 -- (p_started_ms, p_counter, p_at_ms), and the attempts of calls since then (p_calls). r_loss is the entry of a loss that this proves.
+-- The process then stays awaited until it has called server_doubt_starts.
 create or replace function :schema.server_raise(p_id uuid, p_started_ms bigint, p_counter bigint,
     p_at_ms bigint, p_calls json, p_has_written boolean, out r_started_ms bigint, out r_counter bigint,
     out r_at_ms bigint, out r_loss text)
@@ -105,8 +108,9 @@ begin
           left join :schema.operation job on job.id = made.id
           left join :schema.step on step.operation_id = made.id and step.name = made.name
           where job.id is null or job.expires_at = 'infinity' and coalesce(step.attempts, 0) < made.attempt);
-    update :schema.server_start set awaited = array_remove(awaited, p_id), has_witness = true where p_id = any(awaited);
-    if v_is_lost then
+    if not v_is_lost then
+      update :schema.server_start set awaited = array_remove(awaited, p_id), has_witness = true where p_id = any(awaited);
+    else
       -- Jobs of the window are due at once. A minute after the check they have run, and a doubt would only stop new ones.
       update :schema.server_start
         set is_lost = true,
@@ -219,9 +223,9 @@ as $function$
   from (select p_server.has_witness and p_server.awaited = '{}') as witnesses (is_complete)
 $function$;
 
--- A process has run the jobs p_ids in a lost window. If the database lacks one, it is in doubt when its caller starts it again,
--- as a tick of the window is.
-create or replace function :schema.server_doubt_starts(p_ids json, p_from_ms bigint, p_to_ms bigint)
+-- The process p_id has claimed p_jobs since the start of a lost window, each so many milliseconds ago. If the database lacks one, it is
+-- in doubt when its caller starts it again, as a tick of the window is. One that is younger than its claim has been started again.
+create or replace function :schema.server_doubt_starts(p_id uuid, p_jobs json, p_from_ms bigint, p_to_ms bigint)
   returns void
   language plpgsql
   security definer
@@ -229,9 +233,14 @@ create or replace function :schema.server_doubt_starts(p_ids json, p_from_ms big
 as $function$
 begin
   perform :schema.server_see();
-  perform :schema.doubt_add('tick ' || ran, p_from_ms, p_to_ms, false)
-    from json_array_elements_text(p_ids) ran
-    where not exists (select from :schema.operation where id = ran::uuid);
+  perform :schema.doubt_add('tick ' || ran.id, p_from_ms, p_to_ms, false)
+    from json_each_text(p_jobs) ran (id, age_ms)
+    where not exists (select from :schema.operation where id = ran.id::uuid);
+  perform :schema.job_doubt(job.id, p_from_ms, p_to_ms, false)
+    from json_each_text(p_jobs) ran (id, age_ms)
+    join :schema.operation job on job.id = ran.id::uuid
+    where job.expires_at = 'infinity' and job.created_at > statement_timestamp() - ran.age_ms::bigint * interval '1 millisecond';
+  update :schema.server_start set awaited = array_remove(awaited, p_id), has_witness = true where p_id = any(awaited);
 end
 $function$;
 

@@ -10,7 +10,7 @@ from :schema.server_raise(:id::uuid, :startedMs::bigint, :counter::bigint, :atMs
 
 -- name: lost.doubt_starts
 -- prepared: no
-select :schema.server_doubt_starts(:jobIds::text::json, :fromMs::bigint, :toMs::bigint);
+select :schema.server_doubt_starts(:id::uuid, :jobs::text::json, :fromMs::bigint, :toMs::bigint);
 
 -- name: lost.check
 -- prepared: no

@@ -20,8 +20,18 @@ export class RecentJobs {
     }
   }
 
-  /** @param atMs - By the clock of this process. */
-  since(atMs: number): string[] {
-    return [...new Set(this.#ids.filter((_, at) => (this.#claimedAtMs[at] ?? 0) >= atMs))]
+  /**
+   * By id, how many milliseconds ago each job was first claimed since `atMs`. An age needs no agreement of the clocks.
+   *
+   * @param atMs - By the clock of this process.
+   */
+  agesSince(atMs: number): Record<string, number> {
+    const nowMs = Date.now()
+    const ages: Record<string, number> = {}
+    for (const [at, id] of this.#ids.entries()) {
+      const claimedAtMs = this.#claimedAtMs[at] ?? 0
+      if (claimedAtMs >= atMs) ages[id] = Math.max(ages[id] ?? 0, nowMs - claimedAtMs)
+    }
+    return ages
   }
 }

@@ -60,8 +60,8 @@ export class Witness {
     if (typeof row['loss'] === 'string') {
       const { from, to } = JSON.parse(row['loss']) as Loss
       const window = { fromMs: Date.parse(from ?? to), toMs: Date.parse(to) }
-      const jobIds = JSON.stringify(jobs.since(askedAtMs - (Number(row['at_ms']) - window.fromMs)))
-      await this.#runner.ask(this.#sql.doubtStarts({ jobIds, ...window }), CHECKING)
+      const ages = jobs.agesSince(askedAtMs - (Number(row['at_ms']) - window.fromMs))
+      await this.#runner.ask(this.#sql.doubtStarts({ id: this.#id, jobs: JSON.stringify(ages), ...window }), CHECKING)
     }
     this.#confirmed = {
       startedMs: String(row['started_ms']),

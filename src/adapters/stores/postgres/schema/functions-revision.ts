@@ -1,5 +1,5 @@
 // Written by `npm run schema`, which raises the revision if the checksum of the functions has changed.
 export const REVISION = {
-  revision: 7,
-  checksum: 'f11285d8fadf4f39c3ca06366b2fca626c6c7b6a74026d44c5015f2a41dcac66',
+  revision: 8,
+  checksum: '9f8ec5a53c1b5b35d130d98b20985c27db060fc98cef1ce11e0945d4d3baf29b',
 }

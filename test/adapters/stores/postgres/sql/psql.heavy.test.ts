@@ -21,7 +21,7 @@ const BY_NAME: Readonly<Record<string, string>> = {
   fingerprintMode: 'canonical',
   tickIds: '[]',
   'lost.accept to': '2026-03-01',
-  'lost.doubt_starts jobIds': '[]',
+  'lost.doubt_starts jobs': '{}',
   'lost.raise calls': '[]',
   outbox: 'effectively_once.outbox',
   audit: 'effectively_once.audit',
