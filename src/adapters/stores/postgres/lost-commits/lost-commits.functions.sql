@@ -29,6 +29,7 @@ as $function$
 declare
   v_server :schema.server_start := :schema.server_see();
   v_waits boolean;
+  v_knows_lost boolean;
 begin
   r_answer := 'wait';
   if not pg_try_advisory_xact_lock(':schema.server_start'::regclass::oid::integer, 0) then
@@ -43,8 +44,8 @@ begin
       when change in ('hidden', 'recovery') or awaited = '{}' then interval '3 seconds'
       else interval '10 seconds' end),
       floor(extract(epoch from min(lost_from) filter (where :schema.server_verdict(server) = 'lost')) * 1000),
-      ceil(extract(epoch from max(claimed_at)) * 1000)
-    into v_waits, r_from_ms, r_to_ms
+      ceil(extract(epoch from max(claimed_at)) * 1000), bool_and(has_witness and awaited = '{}')
+    into v_waits, r_from_ms, r_to_ms, v_knows_lost
     from :schema.server_start server where checked_at is null;
   if v_waits then
     return;
@@ -59,7 +60,7 @@ begin
       perform :schema.doubt_starters(r_from_ms, r_to_ms, p_tick_ids);
       return;
     end if;
-    perform :schema.doubt_window(r_from_ms, r_to_ms, p_tick_ids);
+    perform :schema.doubt_window(r_from_ms, r_to_ms, p_tick_ids, v_knows_lost);
     insert into :schema.audit (actor, act, subject, reason, detail)
       values ('effectively-once', 'database.doubt', current_database(), 'the database has lost commits',
         json_build_object('fromMs', r_from_ms, 'toMs', r_to_ms)::text);

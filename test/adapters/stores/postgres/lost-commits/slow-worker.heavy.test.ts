@@ -6,6 +6,11 @@ import { startStandby } from '../../../../support/services/standby.ts'
 
 vi.setConfig({ testTimeout: 120_000 })
 
+const ONLY_THE_REPEAT_IN_DOUBT = [
+  ['unknown', 'succeeded'],
+  ['ann', 'bob'],
+]
+
 /** Ends when a web process has proven the loss, and claims have waited for 15 seconds. */
 async function loseOrder({ isWorkerAwaited }: { readonly isWorkerAwaited: boolean }) {
   const { primary, url, start, letters, moveTo } = await openShop()
@@ -30,7 +35,8 @@ async function loseOrder({ isWorkerAwaited }: { readonly isWorkerAwaited: boolea
   await vi.waitUntil(() => web.warnings.length > 0, UNTIL)
   await ask(
     standby,
-    `update effectively_once.server_start set claimed_at = now() - interval '15 seconds' where checked_at is null`,
+    `update effectively_once.server_start
+      set claimed_at = now() - interval '15 seconds', lost_from = lost_from - interval '1 minute' where checked_at is null`,
   )
   async function workerArrives() {
     address.moveTo(standby)
@@ -43,12 +49,21 @@ async function loseOrder({ isWorkerAwaited }: { readonly isWorkerAwaited: boolea
   return { standby, web, letters, order, check, workerArrives }
 }
 
-test('after a proven loss, claims wait for each worker of the last minute', async () => {
+test('after a proven loss, claims wait for each worker of the last minute, and new orders stay out of doubt', async () => {
   const { standby, web, letters, order, check, workerArrives } = await loseOrder({ isWorkerAwaited: true })
   expect(await check()).toBe('wait')
   await web.once.work()
   await order()
+  await web.letter.add('bob')
   await workerArrives()
+  expect([await settled(standby), letters]).toEqual(ONLY_THE_REPEAT_IN_DOUBT)
+})
+
+test('if a worker never comes, the jobs that were added during the wait are in doubt', async () => {
+  const { standby, web, letters, order } = await loseOrder({ isWorkerAwaited: true })
+  await order()
+  await ask(standby, `update effectively_once.server_start set claimed_at = claimed_at - interval '15 seconds'`)
+  await web.once.work()
   expect([await settled(standby), letters]).toEqual([['unknown'], ['ann']])
 })
 
@@ -59,8 +74,5 @@ test('a worker that comes after the check puts a job in doubt that was started a
   await web.letter.add('bob')
   await workerArrives()
   await web.once.work()
-  expect([await settled(standby), letters]).toEqual([
-    ['unknown', 'succeeded'],
-    ['ann', 'bob'],
-  ])
+  expect([await settled(standby), letters]).toEqual(ONLY_THE_REPEAT_IN_DOUBT)
 })

@@ -1,7 +1,8 @@
 -- The doubt about calls that a restore may have lost.
 
--- Puts all work in doubt that may have run in a lost window.
-create or replace function :schema.doubt_window(p_from_ms bigint, p_to_ms bigint, p_tick_ids json)
+-- Puts all work in doubt that may have run in a lost window. A job that was added after the window may repeat a lost one, unless
+-- p_knows_lost says that `doubt` names each lost job or its starter.
+create or replace function :schema.doubt_window(p_from_ms bigint, p_to_ms bigint, p_tick_ids json, p_knows_lost boolean)
   returns void
   language plpgsql
 as $function$
@@ -17,7 +18,9 @@ begin
       and not exists (select from :schema.doubt_of(step.operation_id) where r_from_ms <= p_from_ms and r_to_ms >= p_to_ms);
   perform :schema.job_doubt(id, p_from_ms, p_to_ms, false)
     from :schema.operation job
-    where expires_at = 'infinity' and :schema.job_may_have_run(job, p_from_ms, p_to_ms);
+    where expires_at = 'infinity' and :schema.job_may_have_run(job, p_from_ms, p_to_ms)
+      and (not p_knows_lost or fence > 0 or created_at <= pg_catalog.to_timestamp(p_to_ms / 1000.0) or exists (
+        select from :schema.doubt where doubt.id in (:schema.doubt_id(job.started_by), :schema.doubt_id('tick ' || job.id))));
   perform :schema.doubt_starters(p_from_ms, p_to_ms, p_tick_ids);
 end
 $function$;

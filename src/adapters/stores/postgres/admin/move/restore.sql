@@ -11,7 +11,7 @@ order by kind;
 -- name: restore.doubt
 -- prepared: no
 -- The ids of the ticks are a JSON list.
-select :schema.doubt_window(:fromMs::bigint, :toMs::bigint, :tickIds::text::json);
+select :schema.doubt_window(:fromMs::bigint, :toMs::bigint, :tickIds::text::json, false);
 
 -- name: restore.sequences
 -- prepared: no
