@@ -25,6 +25,8 @@ export function isFinal(state: string | undefined): boolean {
 export class WrittenSteps {
   /** In the order of their first writes. */
   readonly byName: Map<string, WrittenStep> = new Map()
+  /** What earlier owners had stored when this attempt began. A fail-over may lose these rows too. */
+  inherited: readonly StepRecord[] = []
   /** The parts of a route's response that its steps have written. */
   readonly output: NewStep[] = []
   newest: readonly string[] = []

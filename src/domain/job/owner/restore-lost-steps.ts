@@ -107,7 +107,8 @@ async function leaseOn(jobs: Jobs, job: JobRecord, leaseMs: number, tokens: stri
 
 async function writeAgain(jobs: Jobs, lease: Lease, written: WrittenSteps, rows: readonly StepRecord[]): Promise<void> {
   const states = new Map(rows.map(({ name, state }) => [name, state]))
-  const steps = [...written.byName.values()]
+  const inherited = written.inherited.filter(({ name }) => !states.has(name) && !written.byName.get(name)?.row)
+  const steps = [...inherited.toSorted((a, b) => a.position - b.position).map(asWritten), ...written.byName.values()]
   // Steps after the last call simply run again. That call may have kept its row, if an earlier attempt had stored it.
   const lastCall = steps.findLastIndex(({ row, state, changes }) =>
     row === undefined ? changes.length > 0 : row.type === 'effect' && (state !== undefined || isAnswer(row)),
@@ -130,6 +131,12 @@ async function writeAgain(jobs: Jobs, lease: Lease, written: WrittenSteps, rows:
     const isNew = newKey?.to === 'newKey' && !rows.some(({ effect }) => effect?.providerKey === newKey.providerKey)
     for (const change of isNew ? [newKey, ...kept] : kept) requireStored(await jobs.changeEffect(lease, name, change))
   }
+}
+
+/** A call without an answer is stored as a new intent, which leaves it in doubt. */
+function asWritten(step: StepRecord): WrittenStep {
+  const row: NewStep = isFinal(step.state) ? step : { ...step, state: 'intended' }
+  return { row, after: [], changes: [], state: row.state }
 }
 
 /** A step before a call needs a row that lets it run although later ones are stored. */

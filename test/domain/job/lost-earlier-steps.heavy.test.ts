@@ -1,0 +1,53 @@
+/** Deleted rows stand for the commits that a fail-over takes back. */
+import { randomBytes } from 'node:crypto'
+import pg from 'pg'
+import { expect, onTestFinished, test } from 'vitest'
+import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import { createOnce } from '../../../src/index.ts'
+import { migratedDatabase } from '../../support/database.ts'
+import { eventually } from '../../support/eventually.ts'
+
+test.for([
+  ['plain', {}],
+  ['encrypted', { encryption: { current: 'a', keys: { a: randomBytes(32) } } }],
+] as const)(
+  '%s: a job whose steps from before its sleep are lost during a call ends, and repeats no call',
+  async ([, keys]) => {
+    const database = await migratedDatabase()
+    const pool = new pg.Pool({ connectionString: database.url })
+    const other = new pg.Pool({ connectionString: database.url })
+    const once = createOnce({ store: postgres(pool), quiet: true, ...keys })
+    onTestFinished(async () => {
+      await once.close()
+      await Promise.all([pool.end(), other.end()])
+      await database.drop()
+    })
+    const seen: string[] = []
+    const kind = once.define('order', {
+      key: (id: string) => id,
+      failuresMax: 1,
+      async handler(op) {
+        const post = (name: string, meanwhile?: () => Promise<unknown>) =>
+          op.effect(name, {
+            request: name,
+            delivery: 'at-most-once',
+            async call() {
+              await meanwhile?.()
+              return { id: `letter-${seen.push(name)}` }
+            },
+          })
+        await op.transaction('book', async () => void seen.push('book'))
+        const welcome = await post('welcome')
+        await op.sleep('later', 1)
+        const reminder = await post('reminder', () => other.query('delete from effectively_once.step'))
+        seen.push(`${welcome.id} ${reminder.id}`)
+      },
+    })
+    await kind.add('ann')
+    await once.worker({ kinds: [kind], pollMs: 20 }).start()
+
+    const state = async () => (await other.query('select state from effectively_once.operation')).rows[0].state
+    await eventually('the job has ended', async () => (await state()) !== 'processing')
+    expect([await state(), seen]).toEqual(['succeeded', ['book', 'welcome', 'reminder', 'book', 'letter-2 letter-3']])
+  },
+)
