@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { describe, expect, test } from 'vitest'
+import { guardedPool } from '../../../src/adapters/stores/postgres/index.ts'
 import type { NewWaiting } from '../../../src/contracts/store/inbox/inbox-store.ts'
 import { SHARED_BYTES_MIN } from '../../../src/domain/listener/outbox-to-inbox-rows.ts'
 import { unprocessable } from '../../../src/index.ts'
@@ -242,6 +243,18 @@ describe('PostgreSQL', () => {
       },
     })
     expect([runs, await shop.bodies()]).toEqual([3, 0])
+  })
+
+  test('on a guarded pool, each listener gets the body, its write commits, and no body is left', async () => {
+    const database = await onPostgres()
+    const pool = guardedPool(database.pool)
+    const shop = await shopOn({ ...database, storeOf: (release) => release.postgres(pool) as never })
+    await pool.query('create table heard (body jsonb)')
+    await shop.add([ann])
+    expect(await shop.bodies()).toBe(1)
+    await shop.workOff(NAMES, { handle: ({ message }) => pool.query('insert into heard values ($1)', [message.body]) })
+    const { rows } = await pool.query('select body from heard')
+    expect([rows, await shop.bodies(), shop.warnings]).toEqual([NAMES.map(() => ({ body: ann })), 0, []])
   })
 
   test('0.6.0 sets a row aside with its body, and keeps the count', async () => {

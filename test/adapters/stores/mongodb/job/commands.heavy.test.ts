@@ -32,7 +32,7 @@ async function open(handler: (op: LiveOp<unknown>) => unknown, jobs: number) {
   // `advance` would change the steps too.
   const later = [{ $set: { 'job.createdAt': { $subtract: ['$job.createdAt', HOUR_MS] }, 'job.dueAt': '$$NOW' } }]
   const wake = () => db.collection(JOBS.name).updateMany({ state: 'processing' }, later).then(drain)
-  return { once, seen, drain, wake }
+  return { once, db, seen, drain, wake }
 }
 
 const send = (op: LiveOp<unknown>) =>
@@ -52,3 +52,19 @@ test.skipIf(sharedMongo === undefined)('two long loops share the reads of their 
   for (let wakes = 0; wakes <= 12; wakes++) await wake()
   expect(seen.stepsRead.slice(-3)).toEqual([12, 12, 12])
 })
+
+test.skipIf(sharedMongo === undefined)(
+  "a job's document does not grow with transactions that carry a result",
+  async () => {
+    const { db, drain } = await open(async (op) => {
+      for (const name of ['a', 'b', 'c']) {
+        await op.effect(`send-${name}`, { request: null, delivery: 'keyed', call: (_, call) => call.idempotencyKey })
+        await op.transaction(name, () => {})
+      }
+      committing = (await db.collection(JOBS.name).findOne())?.['job'].committing
+    }, 1)
+    let committing: unknown
+    await drain()
+    expect(committing).toEqual([expect.stringMatching(/\/c$/)])
+  },
+)
