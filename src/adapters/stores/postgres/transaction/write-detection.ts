@@ -21,7 +21,7 @@ const CERTAIN_WRITE =
   /^[\s(_]*(?:(?:insert|update|delete|merge|truncate|create|alter|drop|refresh)\b|copy\s+[^\s(][^]*\bfrom\b|(?:with|copy)\b[^]*[()][\s_]*(?:insert\s+into|merge\s+into|delete\s+from|update\s[^]*\sset)\b)/
 const WRITES_NOTHING = /^[\s_]*(?:begin|start|commit|end|abort|listen|unlisten|notify|copy)\b/
 const COMMIT = /^[\s_]*(?:commit|end)\b/
-const WORD = /([\w$\u0080-\uffff]+)(\s*\()?/g
+const CALL = /(?<![\w$\u0080-\uffff])([\w$\u0080-\uffff]+)\s*\(/g
 
 const VERB =
   /\b(?:(?:insert|merge)\s+into|(?<!\b(?:for|do|key)\s+)update|delete\s+from|truncate(?:\s+table)?|copy|call)\b/gi
@@ -80,5 +80,5 @@ function lowerCode(text: string): string {
 
 function codeMayWrite(code: string): boolean {
   if (WRITE.test(code) || !code.split(';').every((statement) => READ.test(statement))) return true
-  return [...code.matchAll(WORD)].some(([, name = '', call]) => call !== undefined && !HARMLESS.has(name))
+  return code.matchAll(CALL).some(([, name = '']) => !HARMLESS.has(name))
 }
