@@ -192,10 +192,23 @@ describe('migrate', () => {
     )
     const running = runMigrations(poolOf(), [await versionTable(), first, second], { lockTimeoutMs: 50, waitMs: 500 })
     await expect(running).rejects.toMatchObject({ code: 'TOO_BUSY', retryable: true })
+    const [{ pid }] = (await admin.query('select pg_backend_pid() as pid')).rows
+    await expect(running).rejects.toThrow(new RegExp(`In the way: pid ${pid}, role .*idle in transaction, open for`))
+    await expect(running).rejects.not.toThrow('waitMs')
     await admin.query('commit')
     expect(await applied()).toEqual(['0000_migration', '0001_live'])
     const { rows } = await admin.query(`select to_regclass('effectively_once.other') as other`)
     expect(rows).toEqual([{ other: null }])
+  })
+
+  test('an index that cannot be built names the transaction in its way', async () => {
+    const pool = poolOf()
+    await migrate(pool)
+    const [{ pid }] = (await admin.query('select pg_backend_pid() as pid')).rows
+    await admin.query('begin; lock effectively_once.operation in row exclusive mode')
+    const { indexes } = await migrate(pool, { index: 'scope', lockTimeoutMs: 50, waitMs: 200 })
+    await admin.query('commit')
+    expect(indexes).toMatchObject([{ lacking: expect.stringContaining(`In the way: pid ${pid},`) }])
   })
 
   test('tables without their rows, as from a schema-only dump, are refused with a cure', async () => {

@@ -17,6 +17,7 @@ import type { PgClient } from '../connection/driver-types.ts'
 import { owned } from '../connection/type-parsers.ts'
 import { statements } from './concurrent-indexes.sql.ts'
 import { type LackingIndex, lackingIndexes } from './concurrent-indexes.ts'
+import { openTransactions } from './open-transactions.ts'
 import { type SchemaAddress, withClient } from './schema.ts'
 
 export interface IndexPlan {
@@ -56,7 +57,8 @@ export async function buildIndexes(address: SchemaAddress, plan: IndexPlan): Pro
     const build = (client: PgClient, closeAfterUse: () => void) =>
       buildOne(client, address, plan, () => again(client), closeAfterUse)
     const lacking = await retrying(() => withClient(address, signal, build).catch(whyFailed), plan)
-    steps.push(lacking === undefined ? step : { ...step, lacking })
+    const open = lacking === WHY.blocked ? await openTransactions(address, 'snapshots', signal) : ''
+    steps.push(lacking === undefined ? step : { ...step, lacking: lacking + open })
   }
   return steps
 }

@@ -78,3 +78,27 @@ select pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true),
   case when pg_catalog.current_setting('transaction_timeout', true) is not null
     then pg_catalog.set_config('transaction_timeout', '0', true) end,
   pg_catalog.pg_try_advisory_xact_lock(pg_catalog.hashtextextended('effectively-once migrate ' || :schemaName::text, 0)) as locked;
+
+-- name: migrate.open_transactions
+-- prepared: no
+-- The oldest transactions with a lock on our tables. Every role may read pg_locks, but the times of another role's session are
+-- null without pg_read_all_stats; a dump then comes first by the number of its locks. A query may contain data, so it is not read.
+with held as (
+  select pid, pg_catalog.count(*) as locks
+  from pg_catalog.pg_locks
+  join pg_catalog.pg_class class on class.oid = relation
+  join pg_catalog.pg_namespace namespace on namespace.oid = class.relnamespace
+  where granted and namespace.nspname = :schemaName::text
+    and database = (select oid from pg_catalog.pg_database where datname = pg_catalog.current_database())
+  group by pid
+)
+select pg_catalog.concat_ws(', ', coalesce('pid ' || pid, 'a prepared transaction'), 'role ' || usename,
+  'application ' || nullif(application_name, ''), state,
+  'open for ' || extract(epoch from pg_catalog.now() - xact_start)::int || ' s') as name
+from held
+full join pg_catalog.pg_stat_activity using (pid)
+where pid is distinct from pg_catalog.pg_backend_pid()
+  and (locks > 0 or :withSnapshots::boolean and backend_xmin is not null and datname = pg_catalog.current_database())
+  and coalesce(xact_start < pg_catalog.now() - interval '100 milliseconds', true)
+order by xact_start, locks desc nulls last
+limit 3;

@@ -30,6 +30,7 @@ import { mayNotMigrate } from '../connection/errors.ts'
 import { owned } from '../connection/type-parsers.ts'
 import { type Functions, functionsStep } from './functions.ts'
 import { statements } from './migrate.sql.ts'
+import { openTransactions } from './open-transactions.ts'
 import {
   firstLook,
   lookAtSchema,
@@ -141,8 +142,9 @@ export async function runMigrations(
     }
     const delayMs = backoffMs(++waits, BETWEEN)
     if (performance.now() + delayMs > deadline) {
-      const message = `Schema ${schema} in ${serverAt(address)} could not be migrated within ${waitMs} ms (waitMs): ${turn.why}`
-      const hint = 'Run migrate again; end long transactions on these tables first, or raise `waitMs`.'
+      const message = `Schema ${schema} in ${serverAt(address)} could not be migrated within ${waitMs} ms: ${turn.why}`
+      const open = turn.kind === 'busy' ? await openTransactions(address, 'locks', signal) : ''
+      const hint = `${open} Run migrate again${open && ' after that has ended'}.`.trim()
       throw new OnceError('TOO_BUSY', message, { cause: turn.cause, hint })
     }
     await pause(delayMs, signal)
