@@ -62,6 +62,7 @@ export function Differences({ compared, mended }: { readonly compared: Compared;
           </div>
         ))}
       </dl>
+      {compared.misread && <Notice tone="warn">{compared.misread}</Notice>}
       {reading.columns.amount === undefined && (
         <Notice tone="warn">No column was read as the amount, so amounts were not compared.</Notice>
       )}

@@ -5,7 +5,7 @@
  */
 
 import { useContext, useState } from 'preact/hooks'
-import type { Columns } from '../../tools/console/protocol.ts'
+import type { Columns, Compared } from '../../tools/console/protocol.ts'
 import type { Role, StatementOptions } from '../../tools/statement/options.ts'
 import { SessionContext } from '../data/session.ts'
 import { useShared } from '../data/shared.ts'
@@ -51,7 +51,7 @@ export function StatementPage() {
           <Drop name={file?.name} onFile={(chosen) => choose(chosen, session.uploadBytesMax)} />
           {compared && <Differences compared={compared} mended={current.mended} />}
           {file && columns === undefined && failure === undefined && <Loading />}
-          {columns && <ColumnsCard columns={columns} options={current.options} />}
+          {columns && <ColumnsCard columns={asCompared(columns, compared)} options={current.options} />}
           <FailureNotice failure={failure} />
           {columns && <Period {...current} />}
         </>
@@ -68,6 +68,14 @@ export function StatementPage() {
       )}
     </Page>
   )
+}
+
+/** The stored calls may have chosen other columns than their names did, and the first rows were read by the names. */
+function asCompared(columns: Columns, compared: Compared | undefined): Columns {
+  if (compared === undefined) return columns
+  const { reading } = compared
+  const choicesOf = (one: Columns['reading']) => JSON.stringify([one?.columns, one?.notes])
+  return choicesOf(reading) === choicesOf(columns.reading) ? columns : { ...columns, reading, rows: [] }
 }
 
 function Drop({ name, onFile }: { readonly name: string | undefined; readonly onFile: (file: File) => void }) {

@@ -121,6 +121,7 @@ describe.skipIf(!isInstalled)('the mounted console', { timeout: 300_000 }, () =>
     await user.main.getByLabel('choose a file').setInputFiles(file)
     await button(user.main, 'Compare').click()
     await asText(user.row('Unknown to us'), 'cell')
+    await shows(user.main, 'probably misread, because nothing in it matches', 'Move no money')
     const [download] = await Promise.all([user.page.waitForEvent('download'), button(user.main, /^Download/).click()])
     expect(parse(await readFile(await download.path()))[1]).toEqual(
       expect.arrayContaining([`'${marked('cell')}`, "'=1+1"]),

@@ -9,7 +9,7 @@ import type { DECIMALS } from './options.ts'
 
 export interface WrittenAmount {
   readonly isNegative: boolean
-  /** Digits and separators. */
+  /** Digits, separators and an exponent. */
   readonly digits: string
   /** A code or sign of a currency, or empty. */
   readonly sign: string
@@ -19,7 +19,8 @@ const AMOUNT_CHARS_MAX = 64
 /** Only signs of one currency: many share $, ¥ and kr. */
 const SIGNS = new Map(Object.entries({ '€': 'EUR', '£': 'GBP', '₹': 'INR', US$: 'USD', R$: 'BRL', zł: 'PLN' }))
 const SIGN = /^(?:|[A-Z]{3}|[A-Z]{0,3}\p{Sc}|kr\.?|S?Fr\.?|zł|Kč|Ft|円)$/u
-const PARTS = /^(\D*?)((?<!\p{L})[.,]\d+|\d(?:[\d.,'’\s]*\d)?)(\D*)$/u
+/** From E+11 on, a spreadsheet writes an exponent because it has dropped digits. */
+const PARTS = /^(\D*?)(\d(?:[.,]\d+)?[eE][+-]?(?:0?\d|10)|(?<!\p{L})[.,]\d+|\d(?:[\d.,'’\s]*\d)?)(\D*)$/u
 /** Groups of three, or of two as in India. */
 const grouped = (separator: string, decimal: string) =>
   new RegExp(
@@ -44,6 +45,9 @@ export function writtenAmount(text: string): WrittenAmount | undefined {
 
 /** The number without a sign, if it can be written so with this decimal separator. */
 export function numberOf(digits: string, decimal: (typeof DECIMALS)[number], currency?: string): string | undefined {
+  if (/e/i.test(digits)) {
+    return digits.includes(decimal === 'point' ? ',' : '.') ? undefined : jsonNumber(digits.replace(',', '.'))
+  }
   const [, whole, , fraction = ''] = NUMBERS[decimal].exec(digits) ?? []
   if (whole === undefined) return undefined
   // 1,234 yen cannot be a fraction.

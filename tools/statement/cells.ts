@@ -24,8 +24,12 @@ export interface Table {
 export const plain = (name: string): string => name.toLowerCase().replace(/[^\p{L}\p{N}]/gu, '')
 
 export function textAt({ cells }: Cells, at: number | undefined): string {
-  const text = at === undefined ? '' : (cells[at]?.trim() ?? '')
-  // Exports write ="007" so that a spreadsheet keeps the text.
+  return at === undefined ? '' : unguarded(cells[at]?.trim() ?? '')
+}
+
+/** Exports write ="007" or `007 so that a spreadsheet keeps the text. */
+export function unguarded(text: string): string {
+  if (text.startsWith('`')) return text.slice(1)
   return text.startsWith('="') && text.endsWith('"') ? text.slice(2, -1) : text
 }
 

@@ -40,6 +40,8 @@ export function currencyInName(name: string): string {
   return sign.length === 1 || Intl.supportedValuesOf('currency').includes(sign.toUpperCase()) ? sign : ''
 }
 
+export const isNamedMinor = (name: string): boolean => /(?:cents|minor|minorunits)$/.test(plain(name))
+
 function onlyAmountWithCurrency(header: readonly string[]): string | undefined {
   const [name, second] = header.filter((one) => currencyInName(one) !== '')
   return second === undefined ? name : undefined

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { plain } from './cells.ts'
+import { plain, unguarded } from './cells.ts'
 import type { Rule } from './layouts/layout.ts'
 import type { StatementOptions } from './options.ts'
 
@@ -48,7 +48,8 @@ export function objectionTo(cells: readonly (string | undefined)[], filters: rea
   let unknown: Objection | undefined
   for (const filter of filters) {
     const { at } = filter
-    const value = (filter.isPrefix ? cells[at]?.replace(/_.*/s, '_') : cells[at]) ?? ''
+    const text = unguarded(cells[at] ?? '')
+    const value = filter.isPrefix ? text.replace(/_.*/s, '_') : text
     const meaning = filter.meaningOf(value)
     if (meaning === 'skipped') return { at, value, isUnknown: false }
     if (meaning === 'unknown') unknown ??= { at, value, isUnknown: true }

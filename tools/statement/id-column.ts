@@ -6,6 +6,7 @@
  */
 
 import type { StoredIds } from '../../src/admin/comparison/file-reader-interface.ts'
+import { chooseAmounts } from './amount-column.ts'
 import { type Cells, idIn, type Table, textAt } from './cells.ts'
 import { type Columns, exportAgain, requireIds } from './columns.ts'
 import { objectionTo } from './filters.ts'
@@ -19,7 +20,7 @@ const TRIED_CHARS_MAX = 10_000_000
 /** A quantity or a postal code can equal such an id by chance. */
 const SHORT_NUMBER = /^\d{0,5}$/
 
-/** The rows of the table. The first ones wait until `values` has the chosen column. */
+/** The rows of the table. The first ones wait until `values` has the chosen columns. */
 export async function* withIdColumn(
   table: Table,
   values: Values,
@@ -30,14 +31,17 @@ export async function* withIdColumn(
   const seeks = {
     id: stored?.example !== undefined && column?.id === undefined,
     reference: column?.reference === undefined,
+    // A layout knows its amounts, so those that differ are differences.
+    amount: values.columns.layout.name === undefined && column?.amount !== '',
   }
   let trial =
-    stored !== undefined && (seeks.id || seeks.reference) ? new Trial(values.columns, stored, seeks) : undefined
+    stored !== undefined && Object.values(seeks).includes(true) ? new Trial(values.columns, stored, seeks) : undefined
   let hasReferences = false
   const decide = (): Cells[] => {
     const rows = trial?.rows ?? []
     values.columns = trial?.result() ?? values.columns
     if (trial !== undefined) hasReferences = trial.referenceAt !== undefined
+    if (trial !== undefined && seeks.amount) chooseAmounts(table.header, trial.payments, values, options)
     trial = undefined
     if (!hasReferences) requireIds(table.header, values.columns, options)
     return rows
@@ -54,14 +58,14 @@ type Sought = Readonly<Record<'id' | 'reference', boolean>>
 
 class Trial {
   readonly rows: Cells[] = []
+  /** The rows that were tried. */
+  readonly payments: Cells[] = []
   readonly #columns: Columns
   readonly #stored: StoredIds
   /** The stored ids in each column. The usual columns come first, and win a tie. */
   readonly #hits: Map<number, Set<string>>
   readonly #references = new Map<number, Set<string>>()
   readonly #seeks: Sought
-  /** The rows that were tried. */
-  readonly #payments: Cells[] = []
   /** The prefix of the stored ids, while no cell has it and the export is known to leave it out. */
   #lackedPrefix: string | undefined
   #isEnough = false
@@ -98,13 +102,13 @@ class Trial {
     if (id !== undefined) return { ...this.#columns, at: { ...at, id }, ids: [...new Set([id, ...ids])] }
     // A row with a key or a reference can find its call without an id.
     const needsId = (row: Cells) => textAt(row, at.key) === '' && textAt(row, at.reference) === ''
-    if (this.#lackedPrefix === undefined || !this.#payments.some(needsId)) return { ...this.#columns, at }
+    if (this.#lackedPrefix === undefined || !this.payments.some(needsId)) return { ...this.#columns, at }
     throw new StatementError(exportAgain(layout, `the stored ids, which begin with ${quoted(this.#lackedPrefix)}`))
   }
 
   #try(row: Cells): void {
     const { at, ids } = this.#columns
-    this.#payments.push(row)
+    this.payments.push(row)
     for (const column of row.cells.keys()) {
       const id = idIn(textAt(row, column))
       if (this.#lackedPrefix !== undefined && id.startsWith(this.#lackedPrefix)) this.#lackedPrefix = undefined

@@ -62,7 +62,8 @@ function headerIn(lines: readonly string[], known: ReadonlySet<string>) {
   return best
 }
 
-function cellsOf(line: string, delimiter: string): string[] {
+/** Empty if the line is not valid CSV. */
+export function cellsOf(line: string, delimiter: string | string[]): string[] {
   try {
     return parse(line, { ...DIALECT, delimiter })[0] ?? []
   } catch {

@@ -12,8 +12,8 @@ import type { StatementRow } from '../../src/admin/comparison/statement-row.ts'
 import { decimalsOf } from '../../src/admin/minor-unit-conversion.ts'
 import { DAY_MS } from '../../src/shared/time-units.ts'
 import { currencyOf, jsonNumber, numberOf, shifted, writtenAmount } from './amount.ts'
-import { type Cells, idIn, plain, textAt } from './cells.ts'
-import { type Columns, currencyInName, type Money } from './columns.ts'
+import { type Cells, idIn, textAt } from './cells.ts'
+import { type Columns, currencyInName, isNamedMinor, type Money } from './columns.ts'
 import { dayOf, writtenDate } from './date.ts'
 import { DATE_ORDERS, DECIMALS, quoted, type Role, StatementError, type StatementOptions } from './options.ts'
 import { type Zone, zoneOf } from './zone.ts'
@@ -39,6 +39,8 @@ export class Values {
   readonly notes: Set<string> = new Set()
   columns: Columns
   stored: StoredIds | undefined
+  /** Set if the stored calls have shown the unit of the amounts. */
+  isMinor: boolean | undefined
   /** A row has its amount only in another currency than its call. */
   hasConversions = false
   readonly #header: readonly string[]
@@ -46,16 +48,14 @@ export class Values {
   readonly #decimals: Set<(typeof DECIMALS)[number]>
   readonly #orders: Set<(typeof DATE_ORDERS)[number]>
   readonly #zones = new Map<string, Zone | undefined>()
-  readonly #usualCurrency: string | undefined
   #hasFractions = false
-  #unit = { name: '', isMinor: false }
+  #named: { name: string; isMinor: boolean; currency: string | undefined } | undefined
 
   constructor(header: readonly string[], columns: Columns, options: StatementOptions) {
     const { decimal, dateOrder, zone, currency } = options
     this.#header = header
     this.columns = columns
     this.#options = options
-    this.#usualCurrency = currencyOf(currency ?? currencyInName(this.name('amount')))
     this.#decimals = new Set(decimal === undefined ? DECIMALS : [decimal])
     this.#orders = new Set(dateOrder === undefined ? DATE_ORDERS : [dateOrder])
     if (zone !== undefined && zoneOf(zone) === undefined) {
@@ -132,7 +132,7 @@ export class Values {
     const isJson = row.numbers?.includes(this.#at(row, 'amount') ?? -1) === true
     const written = isJson ? { isNegative: text.startsWith('-'), digits: text, sign: '' } : writtenAmount(text)
     const signed = currencyOf(written?.sign ?? '')
-    const currency = currencyOf(stated) ?? signed ?? this.#usualCurrency
+    const currency = currencyOf(stated) ?? signed ?? this.#unit().currency
     if (currency === undefined && stated !== '') {
       throw this.#error(row, 'currency', 'is not the code of a currency. Give one with --currency', 'currency')
     }
@@ -146,7 +146,7 @@ export class Values {
     if (number === undefined) throw this.#error(row, 'amount', 'is not an amount')
     if (typeof number === 'function') return number
     const { isHundredths, isUnsigned } = this.columns.layout
-    const isMinor = isHundredths ?? this.#options.minorUnits ?? this.#isNamedMinor()
+    const isMinor = isHundredths ?? this.#options.minorUnits ?? this.isMinor ?? this.#unit().isMinor
     if (isMinor && number.includes('.')) throw this.#error(row, 'amount', 'is not in minor units', 'minorUnits')
     if (isMinor && currency === undefined)
       throw this.#error(row, 'amount', 'in minor units needs --currency', 'currency')
@@ -159,10 +159,14 @@ export class Values {
     return { amount: (isNegative && number !== '0' ? '-' : '') + shifted(number, places, exponent), currency }
   }
 
-  #isNamedMinor(): boolean {
+  /** By the name of the amounts' column, which the stored calls may change. */
+  #unit(): { readonly isMinor: boolean; readonly currency: string | undefined } {
     const name = this.name('amount')
-    if (name !== this.#unit.name) this.#unit = { name, isMinor: /(?:cents|minor|minorunits)$/.test(plain(name)) }
-    return this.#unit.isMinor
+    if (name !== this.#named?.name) {
+      const currency = currencyOf(this.#options.currency ?? currencyInName(name))
+      this.#named = { name, isMinor: isNamedMinor(name), currency }
+    }
+    return this.#named
   }
 
   #time(row: Cells): Pick<StatementRow, 'atMs' | 'isDay'> | Question {

@@ -4,7 +4,8 @@
  * @module
  */
 
-import { type CallTable, NAMES } from './call-table.ts'
+import { type CallTable, type Hashes, NAMES } from './call-table.ts'
+import type { ComparedCall } from './options-and-report-types.ts'
 import type { StatementRow } from './statement-row.ts'
 
 export interface StoredIds {
@@ -13,6 +14,8 @@ export interface StoredIds {
   /** The call whose result has this id. Its currency is empty without facts. */
   callOf(id: string): { readonly atMs: number; readonly currency: string } | undefined
   hasReference(reference: string): boolean
+  /** The first call with the row's key, id or reference. */
+  callNamedBy(row: StatementRow): ComparedCall | undefined
   /** The same number for all rows that the comparison would count as one payment. 0 if no other row can be one with it. */
   paymentOf(row: StatementRow): number
 }
@@ -42,6 +45,7 @@ export interface FileRows extends AsyncIterable<StatementRow> {
 export function storedIdsOf(calls: CallTable): StoredIds {
   let first = 0
   while (first < calls.size && calls.hash(first, 'id') === 0) first++
+  const firstNamed = (hashes: Hashes) => NAMES.flatMap((name) => calls.find(name, hashes[name]))[0]
   return {
     example: first < calls.size ? calls.shown(first).providerId : undefined,
     callOf(id) {
@@ -49,9 +53,13 @@ export function storedIdsOf(calls: CallTable): StoredIds {
       return call === undefined ? undefined : { atMs: calls.fromMs(call), currency: calls.currency(call) }
     },
     hasReference: (reference) => calls.find('reference', calls.hashesOf({ reference }).reference).length > 0,
+    callNamedBy(row) {
+      const call = firstNamed(calls.hashesOf(row))
+      return call === undefined ? undefined : calls.shown(call)
+    },
     paymentOf(row) {
       const hashes = calls.hashesOf(row)
-      const [call] = NAMES.flatMap((name) => calls.find(name, hashes[name]))
+      const call = firstNamed(hashes)
       return call === undefined ? hashes.reference || hashes.providerKey : calls.hash(call, 'reference') || -1 - call
     },
   }

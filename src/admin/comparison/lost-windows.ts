@@ -52,11 +52,15 @@ export class LostWindows {
     }
   }
 
-  covers({ atMs, isDay }: StatementRow): boolean {
+  mayCover({ atMs, isDay }: StatementRow): boolean {
     const { fromMs, toMs } =
       atMs === undefined ? this.#period : { fromMs: atMs, toMs: atMs + (isDay ? DAY_MS : SECOND_MS) }
-    if (!this.#windows.some((window) => fromMs <= window.toMs && toMs > window.fromMs)) return false
-    if (atMs !== undefined && isDay !== true) return true
+    return this.#windows.some((window) => fromMs <= window.toMs && toMs > window.fromMs)
+  }
+
+  covers(row: StatementRow): boolean {
+    if (!this.mayCover(row)) return false
+    if (row.atMs !== undefined && row.isDay !== true) return true
     this.remarks.add(NO_TIMES)
     return false
   }

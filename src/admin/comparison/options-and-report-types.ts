@@ -19,7 +19,7 @@ export interface CompareOptions {
   readonly sign?: 'positive' | 'negative' | undefined
   /** How far the provider's time of a call can be from ours, milliseconds. Default 600_000; 0 to 30 days. */
   readonly edgeMs?: number | undefined
-  /** Gets every difference. The comparison waits for a returned promise, and fails if the callback does. */
+  /** Gets every difference, after the last row or 10,000 at a time. The comparison waits for a returned promise, and fails if the callback does. */
   readonly onDifference?: ((difference: Difference) => unknown) | undefined
   /** Called after every few thousand calls or rows. */
   readonly onProgress?: ((progress: CompareProgress) => void) | undefined
@@ -81,6 +81,8 @@ export interface ComparedCall {
 export interface CompareReport {
   /** Our calls in the period. */
   readonly calls: number
+  /** Calls outside of the period that have a row. */
+  readonly outsideCalls: number
   readonly rows: number
   /** Rows that agree with their call. */
   readonly matched: number
@@ -98,6 +100,11 @@ export interface CompareReport {
    * and `otherSignRows` do not count, because they belong to another comparison.
    */
   readonly isInconclusive: boolean
+  /**
+   * Set if no row names a call, or most amounts differ: a sentence that says so. The comparison is then inconclusive, and its
+   * differences advise no refund, except for rows in a window of lost commits.
+   */
+  readonly misread?: string | undefined
   /** A sentence for each number of `apart` that is not 0, and for an inconclusive comparison. */
   readonly notes: readonly string[]
 }

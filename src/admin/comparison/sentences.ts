@@ -184,6 +184,15 @@ export const NOTES: Readonly<Record<ApartReason | 'unreadable', string>> = {
   unreadable: 'Results and facts that were not compared, because they cannot be decrypted',
 }
 
+export const MISREAD = {
+  names:
+    'The file was probably misread, because nothing in it matches. Check the effect, the period, and the columns of ids and references.',
+  amounts:
+    'The file was probably misread, because most amounts differ from their calls. Check the columns of amounts and currencies, and whether amounts are in cents.',
+  advice:
+    'The file was probably misread, so this may be no difference. Move no money, and account for nothing, before you have checked how it was read.',
+} as const
+
 export const MORE_OLDER_ROWS = 'Further rows that are older than their call, and are not listed'
 export const NO_TIMES =
   'Commits were lost in this period. Rows without a time of day cannot show that a new order has got the payment of a lost one.'

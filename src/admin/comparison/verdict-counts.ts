@@ -13,6 +13,7 @@ const UNDECIDED_MAX = 100
 
 export class VerdictCounts {
   calls = 0
+  outsideCalls = 0
   rows = 0
   total = 0
   unreadable = 0
@@ -50,7 +51,7 @@ export class VerdictCounts {
 
   /** @param hasCalls - The store has a call of the effect, in any period. */
   report(hasCalls: boolean, remarks: readonly string[], unchecked: readonly string[] = []): CompareReport {
-    const { calls, rows, total, unreadable } = this
+    const { calls, outsideCalls, rows, total, unreadable } = this
     const apart = this.#apart
     const uncompared = apart.edgeRows + apart.expiredRows + apart.otherSignRows
     const isVoid = (rows > 0 || !hasCalls) && rows === uncompared
@@ -68,6 +69,6 @@ export class VerdictCounts {
       alike.map((call) => ({ call, sentence: DOUBTS[doubt as Doubt] })),
     )
     const found = { matched: this.#matched, total, counts: this.#counts, differences: this.#differences }
-    return { calls, rows, ...found, apart, undecided, isInconclusive: isVoid || isPartial, notes }
+    return { calls, outsideCalls, rows, ...found, apart, undecided, isInconclusive: isVoid || isPartial, notes }
   }
 }

@@ -129,6 +129,21 @@ test('the command shows such an order after any number of lost payments, and say
   expect(notes).toContainEqual(expect.stringContaining('without a time of day'))
 })
 
+test('if nothing matches, only the rows in the lost window keep their advice', async (context) => {
+  const { rows, lost, kept, restored, period } = await scene(context)
+  await lost.orders('7')
+  const lostRows = [...rows]
+  await kept.orders('8')
+  await restored()
+  const wider = { effect: 'charge', ...period(), fromMs: period().fromMs - 60_000 }
+  expect(await kept.once.admin.compare(lostRows, wider)).not.toHaveProperty('misread')
+  const { differences } = await kept.once.admin.compare([...lostRows, { id: 'other', atMs: wider.fromMs }], wider)
+  expect(differences.map(({ sentence }) => sentence)).toEqual([
+    expect.stringContaining('refund or book it'),
+    expect.stringContaining('probably misread'),
+  ])
+})
+
 /** Each adds the work from before the window, and returns the work that is done in the window and after it. */
 const WAYS: Record<string, (once: LiveOnce<unknown>, pay: Pay) => Promise<(() => unknown) | undefined>> = {
   async 'a key from a random memo'(once, pay) {

@@ -160,3 +160,8 @@ test('rows of another zone, which are all older than their calls, are no differe
   const rows = [6, 12, 18].map((hour) => row(hour, { atMs: at(hour - 2) }))
   expect(compare([paid(12)], rows).differences).toEqual([])
 })
+
+test('if most amounts differ, an unmatched row of any amount may belong to a call in doubt', () => {
+  const rows = [...around({ amount: '9.00' }), row(13, { amount: '9.00' })]
+  expect(compare([lost(12)], rows).counts).toMatchObject({ 'in-doubt': 0 })
+})

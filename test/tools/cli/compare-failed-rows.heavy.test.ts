@@ -101,3 +101,7 @@ test.for<[string, string[], string[]?, string?]>([
 test('a declined call that the statement shows as paid is reported', async () => {
   expect((await compare([PAID, FAILED, 'tr_3,invoice-2,9.00,paid'], [FLAG])).kinds).toEqual(['failed-but-charged'])
 })
+
+test('a misread file lists its differences, but ends as a failed comparison', async () => {
+  expect(await compare(['tr_4x,other,9.00,paid'], [], 'pay')).toMatchObject({ code: 1, kinds: ['unknown', 'missing'] })
+})

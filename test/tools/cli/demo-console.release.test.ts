@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import pg from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
-import type { Attention, Compared, Story } from '../../../tools/console/protocol.ts'
+import type { Attention, Columns, Compared, Story } from '../../../tools/console/protocol.ts'
 import { startDemo } from '../../support/console-demo.ts'
 import { createDatabase } from '../../support/database.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -39,8 +39,12 @@ test('demo --console shows each problem, and leaves nothing after SIGINT', { tim
   expect(entries.map(({ event }) => event)).toEqual(expect.arrayContaining(['repeated', 'crashed', 'inDoubt']))
 
   const comparing = { effect: 'charge', fileName: 'statement.csv', options: {}, ...demo.period }
-  const { differences } = await ask<Compared>('compare', comparing, readFileSync(demo.statement, 'utf8'))
+  const text = readFileSync(demo.statement, 'utf8')
+  const { differences } = await ask<Compared>('compare', comparing, text)
   expect(differences.map(({ kind }) => kind)).toEqual(['twice'])
+  const { period } = await ask<Columns>('columns', { options: {}, isCut: false }, text)
+  const proposed = { ...comparing, fromMs: period?.firstAtMs, toMs: (period?.lastAtMs ?? 0) + 1 }
+  expect(await ask('compare', proposed, text)).toMatchObject({ calls: 39, matched: 39 })
 
   demo.startWorker()
   await eventually('the labels are printed', async () => !(await problems()).join().includes('no-worker'), WAIT_MS)

@@ -175,3 +175,64 @@ test('a skipped row, or the call of a row, shows the order of day and month', as
   const [year = '', month, day] = new Date().toJSON().split(/[-T]/)
   expect(await compared(['a'], lines('id,date', `a,${day}/${month}/${year.slice(2)}`))).toMatchObject({ matched: 1 })
 })
+
+const AB = ['a', 'b']
+const both = (header: string, cells: string) => lines(header, ...AB.map((id) => `${id},${cells}`))
+
+test.for([
+  ['a converted amount with the usual name', 'id,gross,local', '3.1250,20.00'],
+  ['a converted amount and its currency', 'id,amount,currency,paid,paid in', '21.70,USD,20.00,EUR'],
+  ['a converted amount whose name has its currency', 'id,Amount (USD),paid', '21.70,20.00'],
+  ['cents', 'id,amount,currency', '2000,EUR'],
+  ['cents under other names', 'id,value,unit', '2000,EUR'],
+  ['a backtick before each cell', 'id,amount,currency,status', '`20.00,`EUR,`'],
+  ['an exponent', 'id,amount', '2.000E+01'],
+  ['an exponent after a comma', 'id,amount', '"2,0e1"'],
+] as const)('a file with %s has no difference', async ([, header, cells]) => {
+  expect(await compared(AB, both(header, cells))).toMatchObject({ matched: 2, total: 0, isInconclusive: false })
+})
+
+test('the column that the calls confirm shows which rows go the other way, and which amount is wrong', async () => {
+  const file = lines('ID,Amount (total)', '`a,+ €20.00', '`b,+ €20.00', '`c,+ €21.00', '`x,- €7.00')
+  expect(await compared(['a', 'b', 'c'], file)).toMatchObject({
+    differences: [{ kind: 'amount', row: { id: 'c' }, sentence: expect.stringContaining('Correct or accept') }],
+    apart: { otherSignRows: 1 },
+    reading: { notes: expect.arrayContaining([expect.stringContaining('"Amount (total)" is read')]) },
+  })
+})
+
+test('a column that repeats the request hides no wrong amount', async () => {
+  const file = lines('id,amount,requested', 'a,20.00,20.00', 'b,19.00,20.00')
+  const report = await compared(AB, file)
+  expect([report.counts.amount, report.misread]).toEqual([1, undefined])
+})
+
+test.for<[string, string, string, Partial<Comparing>?]>([
+  ['a hundred times as much, with decimals', 'id,amount,currency', '2000.00,EUR'],
+  ['cents that equal the whole units', 'id,amount_cents,currency', '20,EUR'],
+  ['a named column', 'id,gross,local', '3.12,20.00', { options: { column: { amount: 'gross' } } }],
+  ['a known layout', 'source_id,reporting_category,gross,net', 'charge,21.00,20.00'],
+])('with %s, the amounts differ and the file counts as misread', async ([, header, cells, given]) => {
+  const misread = expect.stringContaining('most amounts differ')
+  expect(await compared(AB, both(header, cells), given)).toMatchObject({ counts: { amount: 2 }, misread })
+})
+
+test.for([
+  ['nothing matches', ['x,20.00', 'y,20.00'], 4],
+  ['most amounts differ', ['x,3.12', 'a,3.12', 'a,3.12', 'b,3.12'], 4],
+] as const)('if %s, all rows are listed and no refund is advised', async ([, rows, total]) => {
+  const report = await compared(AB, lines('id,amount', ...rows))
+  expect(report).toMatchObject({ total, csvRows: total, isInconclusive: true })
+  expect(report.misread).toContain('probably misread')
+  expect(JSON.stringify(report)).not.toMatch(/refund|Correct or accept/)
+})
+
+test('a stranger above the first match keeps its advice', async () => {
+  const { differences } = await compared(['a'], lines('id,amount', 'x,20.00', 'a,20.00'))
+  expect(differences).toMatchObject([{ sentence: expect.stringContaining('refund or book it') }])
+})
+
+test('the page counts the call of the last row, which was made just after the proposed period', async () => {
+  const report = await compared(['a'], lines('id,amount', 'a,20.00'), { toMs: Date.now() - 1_000 })
+  expect(report).toMatchObject({ calls: 1, matched: 1 })
+})

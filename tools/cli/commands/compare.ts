@@ -33,7 +33,7 @@ export function compare(program: Command, io: CliIo): void {
     .option('--minor-units', 'amounts are in cents, or the smallest unit of their currency')
     .addHelpText(
       'after',
-      '\nExit code 3 means that there are differences, and 1 that the comparison has failed or is incomplete.',
+      '\nExit code 3 means that there are differences, and 1 that the comparison has failed, is incomplete, or has probably misread the file.',
     )
     .action(async (file: string, flags: CompareFlags) => {
       // Other commands start without the CSV parser.

@@ -72,7 +72,7 @@ export async function compareFile(name: string, flags: CompareFlags, io: CliIo):
     withSameTarget(io, flags).out(
       flags.json === true ? jsonLine(report) : reportText(report, [...shown.values()].flat()),
     )
-    if (report.total > 0) throw new DifferencesFound()
+    if (report.total > 0 && report.misread === undefined) throw new DifferencesFound()
     if (report.isInconclusive) throw new ToldError()
   } finally {
     bytes.destroy()

@@ -22,7 +22,7 @@ export function readingText({ format, report, columns, skipped, notes }: Reading
 }
 
 export function reportText(
-  { calls, rows, matched, total, counts, notes, undecided = [], isInconclusive }: CompareReport,
+  { calls, rows, matched, total, counts, notes, undecided = [], isInconclusive, misread }: CompareReport,
   shown: readonly Difference[],
 ): string {
   const kinds = Object.entries(counts).flatMap(([kind, count]) => (count === 0 ? [] : `${count} ${kind}`))
@@ -33,7 +33,7 @@ export function reportText(
     const alike = undecided.filter(({ sentence }) => sentence === reason).slice(0, UNDECIDED_MAX)
     return [`not checked: ${reason}`, ...alike.map(({ call }) => callText(call))].join('\n  ')
   })
-  return paragraphs([...differenceTexts(shown), ...open, [summary, ...more, ...notes].join('\n')])
+  return paragraphs([...differenceTexts(shown), ...open, [summary, ...more, ...notes].join('\n'), misread ?? ''])
 }
 
 /** Differences with the same advice get it once. */

@@ -42,6 +42,8 @@ export const compare: Upload<'compare'> = async ({ admin, signal }, given, bytes
     const reading = forPage(statement.reading())
     return {
       ...report,
+      // The page proposes the times of the first and the last row as the period, and their calls may lie just beyond.
+      calls: report.calls + report.outsideCalls,
       notes: report.notes.map(inPageWords),
       differences,
       reading,
