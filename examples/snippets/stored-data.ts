@@ -51,7 +51,10 @@ const report = await once.admin.erase(
   { actor: 'ann', reason: 'ticket 7' },
 )
 // #endregion
-console.log(report)
+console.log(report.operations, report.messages, {
+  complete: report.complete,
+  matched: report.matched,
+})
 
 await pay('c-42', '4242424242424242').catch((error: unknown) =>
   console.log('retry:', isOnceError(error) && error.code),
@@ -61,5 +64,5 @@ await pool.end()
 // Output:
 // readable in the tables: false
 // listener gets: { card: '4242424242424242' }
-// { operations: 1, messages: 1, left: [], leftCount: 0, complete: true }
+// 1 1 { complete: true, matched: true }
 // retry: ERASED

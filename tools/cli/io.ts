@@ -19,7 +19,7 @@ export interface CliIo {
 }
 
 /** The exit codes. */
-export const EXIT = { done: 0, failed: 1, usage: 2, differences: 3 } as const
+export const EXIT = { done: 0, failed: 1, usage: 2, differences: 3, noMatch: 4 } as const
 
 /** Wrong arguments or configuration. The message says what to change; exit code 2. */
 export class UsageError extends Error {}
@@ -29,3 +29,6 @@ export class ToldError extends Error {}
 
 /** `compare` has printed differences. Exit code 3. */
 export class DifferencesFound extends Error {}
+
+/** `erase` has printed that a selection matches no record. Exit code 4. */
+export class NothingMatched extends Error {}

@@ -9,11 +9,11 @@ import { isOnceError } from '../../src/shared/errors.ts'
 import { messageOf } from '../drill/error-message.ts'
 import { printable } from '../drill/printable.ts'
 import * as commands from './commands.ts'
-import { type CliIo, DifferencesFound, EXIT, ToldError, UsageError } from './io.ts'
+import { type CliIo, DifferencesFound, EXIT, NothingMatched, ToldError, UsageError } from './io.ts'
 import { refuseMisreadWords } from './windows-input.ts'
 
 const EXIT_CODES = `
-Exit codes: 0 success, 1 failure, 2 wrong arguments or configuration, 3 differences (compare), 130 or 143 stopped by SIGINT or SIGTERM.`
+Exit codes: 0 success, 1 failure, 2 wrong arguments or configuration, 3 differences (compare), 4 nothing matched (erase), 130 or 143 stopped by SIGINT or SIGTERM.`
 
 /** Runs the arguments of the command line and returns the exit code. Never throws. */
 export async function run(words: readonly string[], version: string, io: CliIo): Promise<number> {
@@ -36,6 +36,7 @@ export async function run(words: readonly string[], version: string, io: CliIo):
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.done : EXIT.usage
     if (error instanceof DifferencesFound) return EXIT.differences
+    if (error instanceof NothingMatched) return EXIT.noMatch
     if (error instanceof ToldError) return EXIT.failed
     printError(error, words.includes('--json'), io)
     return error instanceof UsageError || error instanceof TypeError ? EXIT.usage : EXIT.failed

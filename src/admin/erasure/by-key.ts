@@ -52,6 +52,7 @@ export async function eraseKey(
       }
     }
   }
+  batches.hasMatch ||= longer.length > 0
   const events = isWebhook ? longer.filter((found) => senderOf(found).slice(routeEnd).every(isSender)) : []
   const senders = new Set([...own.values(), ...events].map((found) => JSON.stringify(senderOf(found))))
   for (const found of own.values()) await batches.operation(found)

@@ -116,6 +116,7 @@ async function eraseId(batches: EraseBatches, id: string): Promise<void> {
 
 /** Looks first, so that a role which does not own the table is refused only if there are texts. */
 async function eraseAudit(batches: EraseBatches): Promise<void> {
+  batches.hasMatch = true
   for await (const _ of batches.auditedErrors()) return await batches.eraseAuditedErrors()
 }
 

@@ -1,6 +1,6 @@
 /**
  * `effectively-once erase`: empties the stored data of a tenant or a customer. It fails while something is left, so that a
- * script repeats it.
+ * script repeats it, and if nothing matches, so that a wrong id does not pass for an erased customer.
  *
  * @module
  */
@@ -10,8 +10,9 @@ import type { EraseReport } from '../../../src/admin/erasure/batches.ts'
 import type { MessageMatch } from '../../../src/admin/erasure/customer-match.ts'
 import type { EraseReference } from '../../../src/admin/erasure/erase.ts'
 import { AUDIT_ID } from '../../../src/admin/erasure/not-erased.ts'
+import { quoted } from '../../statement/options.ts'
 import { type ActFlags, actOptions } from '../act.ts'
-import { type CliIo, ToldError, UsageError } from '../io.ts'
+import { type CliIo, NothingMatched, ToldError, UsageError } from '../io.ts'
 import { withOnce } from '../load-once.ts'
 import { SCOPE_EXAMPLE, scopeOf } from '../scope-flag.ts'
 import { jsonLine, tableText } from '../table.ts'
@@ -25,9 +26,22 @@ interface EraseFlags extends ActFlags {
   readonly messageId?: readonly string[]
   readonly header?: readonly string[]
   readonly field?: readonly string[]
+  readonly file?: string
   readonly dryRun?: boolean
   readonly batchRows?: number
 }
+
+interface Selection {
+  readonly reference: EraseReference
+  /** Set for an id of `--file`. */
+  readonly source?: { readonly line: number; readonly id: string }
+}
+
+/** Stands for each id of `--file`. */
+const EACH = '{id}'
+const NO_MATCH =
+  'No record matches, so nothing was erased. Check the id for typing errors, quotes and invisible characters. ' +
+  'If it is right, its records were purged or never stored, or were messages or streams that are erased already'
 
 const repeated = (value: string, earlier: readonly string[] = []): readonly string[] => [...earlier, value]
 
@@ -40,17 +54,50 @@ export function erase(program: Command, io: CliIo): void {
     .option('--message-id <id>', 'messages with this id', repeated)
     .option('--header <name=value>', 'messages with this header', repeated)
     .option('--field <path=value>', 'messages whose JSON body has this value, for example customer.id=42', repeated)
+    .option('--file <file>', `erase each id of this list: as a scope, or in place of ${EACH} in the flags above`)
     .option('--dry-run', 'show what would be erased and left, change nothing')
     .option('--batch-rows <n>', 'rows looked at in one transaction (default: 1000; at most 4000)', wholeNumber)
     .action(async (flags: EraseFlags) => {
       const { actor, reason, dryRun, batchRows } = flags
-      const reference = referenceOf(flags)
+      const selections = await selectionsOf(flags, io)
       const options = { actor, reason, dryRun, batchRows, signal: io.signal }
-      const report = await withOnce(flags, io, ({ admin }) => admin.erase(reference, options))
-      if (flags.json === true) io.out(jsonLine(report))
-      else printReport(report, reference, flags, io)
-      if (!report.complete) throw new ToldError()
+      const counts = { complete: 0, unmatched: 0 }
+      await withOnce(flags, io, async ({ admin }) => {
+        for (const selection of selections) {
+          const report = await admin.erase(selection.reference, options)
+          if (flags.json === true) io.out(jsonLine({ ...selection.source, ...report }))
+          else printReport(report, selection, flags, io)
+          if (report.complete) counts[report.matched ? 'complete' : 'unmatched'] += 1
+          if (io.signal.aborted) break
+        }
+      })
+      const { complete, unmatched } = counts
+      const incomplete = selections.length - complete - unmatched
+      if (flags.file !== undefined)
+        io.err(`Ids: ${complete} complete, ${incomplete} incomplete, ${unmatched} without a match`)
+      if (selections.some(({ reference }) => (reference.messages ?? reference.id) === undefined) && flags.json !== true)
+        io.err('No message was looked at. Name them with --ordering-key, --header or --field')
+      if (incomplete > 0) throw new ToldError()
+      if (unmatched > 0) throw new NothingMatched()
     })
+}
+
+async function selectionsOf(flags: EraseFlags, io: CliIo): Promise<Selection[]> {
+  const { file, scope, key = '', orderingKey = [], messageId = [], header = [], field = [] } = flags
+  if (file === undefined) return [{ reference: referenceOf(flags) }]
+  const selectors = [scope && scope + key, flags.id, ...orderingKey, ...messageId, ...header, ...field]
+  const given = selectors.filter((one) => one !== undefined)
+  // A flag without the id would erase the data of customers who are not in the file.
+  if (given.some((one) => !one.includes(EACH))) {
+    throw new UsageError(`with --file, each flag that selects needs ${EACH}, as in --scope '["acme","${EACH}"]'`)
+  }
+  const pattern = referenceOf(given.length === 0 ? { ...flags, scope: EACH } : flags)
+  // Other commands start without the CSV parser.
+  const { readIds } = await import('../id-file.ts')
+  return Array.from(await readIds(file, io), ([id, line]) => {
+    const withId = (_name: string, value: unknown) => (typeof value === 'string' ? value.split(EACH).join(id) : value)
+    return { reference: JSON.parse(JSON.stringify(pattern), withId) as EraseReference, source: { line, id } }
+  })
 }
 
 function referenceOf({
@@ -71,7 +118,7 @@ function referenceOf({
   ]
   if (scope === undefined && ((matches.length === 0 && id === undefined) || key !== undefined)) {
     throw new UsageError(
-      'erase needs --scope, or one of --id, --ordering-key, --message-id, --header, --field; --key needs --scope',
+      'erase needs --scope, or one of --file, --id, --ordering-key, --message-id, --header, --field; --key needs --scope',
     )
   }
   return {
@@ -82,7 +129,7 @@ function referenceOf({
   }
 }
 
-/** Such an id would match nothing, and the report would call that complete. */
+/** Such an id would match nothing, which another flag's matches would hide. */
 function refusePadded(text = ''): void {
   if (text !== text.trim()) throw new UsageError('a value begins or ends with white space. Remove it')
 }
@@ -93,13 +140,13 @@ function pairOf(flag: string, text: string): readonly [string, string] {
   return [text.slice(0, at), text.slice(at + 1)]
 }
 
-function printReport(report: EraseReport, { id, messages }: EraseReference, { dryRun }: EraseFlags, io: CliIo): void {
-  const audit = id === AUDIT_ID ? 'the error texts of the audit, ' : ''
+function printReport(report: EraseReport, { reference, source }: Selection, { dryRun }: EraseFlags, io: CliIo): void {
+  const { left, leftCount, complete, matched } = report
+  const place = source === undefined ? '' : `line ${source.line}, ${quoted(source.id)}: `
+  if (complete && !matched) return io.out(place + NO_MATCH)
+  const audit = reference.id === AUDIT_ID ? 'the error texts of the audit, ' : ''
   const counts = `${report.operations} operations and ${report.messages} messages`
-  io.out(`${dryRun === true ? 'would erase' : 'erased'} ${audit}${counts}`)
-  if (messages === undefined && id === undefined)
-    io.err('No message was looked at. Name them with --ordering-key, --header or --field')
-  const { left, leftCount, complete } = report
+  io.out(`${place}${dryRun === true ? 'would erase' : 'erased'} ${audit}${counts}`)
   if (leftCount > 0) {
     const rows = left.map(({ of, id, reason, next = null }) => [of, id, reason, next])
     const title = `Left with their data: ${leftCount}${leftCount > left.length ? `, of which these are the first` : ''}`
