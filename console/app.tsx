@@ -18,7 +18,7 @@ import { SearchBox, SearchPage } from './pages/search.tsx'
 import { StatementPage } from './pages/statement.tsx'
 import { SystemPage } from './pages/system.tsx'
 import { TimelinePage } from './pages/timeline.tsx'
-import { dialog } from './parts/dialog.tsx'
+import { OpenDialog } from './parts/dialog.tsx'
 import { visible } from './parts/format.ts'
 import { Icon, type IconName } from './parts/icon.tsx'
 import { Badge, Empty, Page } from './parts/layout.tsx'
@@ -94,7 +94,7 @@ export function App() {
         <RunningPanel />
         {page === 'attention' ? <AttentionPage loaded={attention} /> : <Shown {...parameters} />}
       </main>
-      <OpenDialog />
+      <OpenDialog fallback={main} />
     </SessionContext.Provider>
   )
 }
@@ -105,10 +105,6 @@ function ThemeButton() {
       <Icon name="theme" />
     </button>
   )
-}
-
-function OpenDialog() {
-  return useShared(dialog)
 }
 
 function Missing() {

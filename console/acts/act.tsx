@@ -69,7 +69,9 @@ function ActDialog({ act: offered, onDone }: Props) {
     )
   }
 
-  const { objections = [], override } = preview ?? {}
+  // After wrong input, the last dry run is of other input.
+  const tried = failure === undefined ? preview : undefined
+  const { objections = [], override } = tried ?? {}
   const isOverridden = override !== undefined && Reflect.get(act, override) === true
   const isAllowed = objections.length === 0 || isOverridden
   const isReady = isCurrent && failure === undefined && isAllowed && isComplete(act) && sent !== 'waiting'
@@ -108,7 +110,7 @@ function ActDialog({ act: offered, onDone }: Props) {
       )}
       <Details act={act} onChange={setAct} />
       <FailureNotice failure={failure} />
-      {preview && <Part title="Dry run" lines={[...preview.effect, preview.undoing]} />}
+      {tried && <Part title="Dry run" lines={[...tried.effect, tried.undoing]} />}
       {objections.length > 0 && (
         <Notice tone="bad">
           <Sentences lines={objections} />
@@ -123,7 +125,7 @@ function ActDialog({ act: offered, onDone }: Props) {
       )}
       <Text label="Reason" hint="For the audit log, with your name." required value={reason} onChange={setReason} />
       {act.act === 'cancel' && <NoResend resend={act.resend} onChange={(resend) => setAct({ ...act, resend })} />}
-      {preview && <Command text={preview.command} />}
+      {tried && <Command text={tried.command} />}
     </Dialog>
   )
 }

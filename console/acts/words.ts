@@ -25,11 +25,13 @@ const VERBS: Readonly<Record<Act['act'], readonly [verb: string, object: string]
 
 export function verbOf(act: Act): string {
   if (act.act === 'redrive' && act.isDelayed === true) return 'Run now'
+  if (act.act === 'accountForRows' && act.rows === null) return 'Undo'
   return act.act.startsWith('account') ? 'Account for it' : VERBS[act.act][0]
 }
 
 export function titleOf(act: Act): string {
   if (act.act === 'redrive' && act.isDelayed === true) return 'Run the job now'
+  if (act.act === 'accountForRows' && act.rows === null) return 'Undo the accounting for the difference'
   if ('part' in act) return `${verbOf(act)} the ${act.part} ${act.name}`
   if (act.act === 'undo') return `Undo the ${Object.keys(act.of)[0]}`
   if (act.act === 'resolve' && act.effect !== undefined) return `Resolve the call ${act.effect}`

@@ -6,7 +6,7 @@
 
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Finding } from '../../src/domain/standstill/finding.ts'
-import type { Attention, Reads } from '../../tools/console/protocol.ts'
+import type { Attention, Reads, WithMoney } from '../../tools/console/protocol.ts'
 import { ActButton } from '../acts/act.tsx'
 import { BulkButton } from '../acts/bulk.tsx'
 import { filterOfGroup } from '../data/group.ts'
@@ -19,6 +19,7 @@ import { problemTitleOf, WHY_LISTED } from '../parts/states.tsx'
 import { Table } from '../parts/table.tsx'
 import { Time } from '../parts/time.tsx'
 import { Held } from './held-jobs.tsx'
+import { OrderOf } from './money.tsx'
 import { Pauses } from './pauses.tsx'
 
 type Group = Attention['standstills'][number]
@@ -94,7 +95,7 @@ export function AttentionPage({ loaded }: { readonly loaded: Loaded<Attention> }
 }
 
 function Problems({ attention }: { readonly attention: Attention }) {
-  const { checkedAtMs, advice, held, unchecked } = attention
+  const { checkedAtMs, advice, held, unchecked, money } = attention
   if (checkedAtMs === null) return <Loading />
   const problems = problemsOf(attention)
   return (
@@ -144,7 +145,7 @@ function Problems({ attention }: { readonly attention: Attention }) {
               </div>
               {oldestMs > 0 && <span class="since">{since(oldestMs)}</span>}
             </div>
-            {rows.length > 0 && <Groups groups={rows} since={since} />}
+            {rows.length > 0 && <Groups groups={rows} since={since} money={money} />}
             {state === 'unaccounted' && <Unaccounted count={count} />}
             {findings.length > 0 && <Findings findings={findings} since={since} />}
             {hidden > 0 && <p class="card-body muted">And {counted(hidden, 'more group')}.</p>}
@@ -158,7 +159,7 @@ function Problems({ attention }: { readonly attention: Attention }) {
 
 type Since = (ms: number | undefined) => preact.JSX.Element
 
-function Groups({ groups, since }: { readonly groups: readonly Group[]; readonly since: Since }) {
+function Groups({ groups, since, money }: { readonly groups: readonly Group[]; readonly since: Since } & WithMoney) {
   return (
     <Table
       label={problemTitleOf(groups[0]?.state ?? '')}
@@ -181,13 +182,16 @@ function Groups({ groups, since }: { readonly groups: readonly Group[]; readonly
         [
           'The oldest',
           ({ of, first: { id, scope, key, ...error } }) => (
-            <span class="muted">
-              {visible(
-                [of === 'transactions' && id, scopeParts(scope)[0], key, placedError(error)]
-                  .filter(Boolean)
-                  .join(' · '),
-              )}
-            </span>
+            <>
+              <OrderOf money={money} id={id} />
+              <span class="muted">
+                {visible(
+                  [of === 'transactions' && id, scopeParts(scope)[0], key, placedError(error)]
+                    .filter(Boolean)
+                    .join(' · '),
+                )}
+              </span>
+            </>
           ),
           'wide',
         ],
@@ -277,10 +281,11 @@ function Unaccounted({ count }: { readonly count: number }) {
   )
 }
 
-function Order({ id, order, key, cause, otherCalls = [] }: Reads['unaccounted']['answer'][number]) {
+function Order({ id, order, key, money, cause, otherCalls = [] }: Reads['unaccounted']['answer'][number]) {
   return (
     <>
-      <p>{visible([order, !key && `operation ${id}`].filter(Boolean).join(', '))}</p>
+      <p>{visible([order, !key && !money[0]?.reference && `operation ${id}`].filter(Boolean).join(', '))}</p>
+      <p class="muted">{visible(money.map(({ summary }) => summary).join(' '))}</p>
       <p class="muted">
         {WHY_LISTED[cause ?? 'extra']}. {otherCalls.length > 0 && `Its other calls: ${visible(otherCalls.join(', '))}.`}
       </p>

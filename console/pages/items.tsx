@@ -4,6 +4,7 @@
  * @module
  */
 
+import { useLayoutEffect, useRef } from 'preact/hooks'
 import type { BulkItem } from '../../src/admin/bulk/bulk.ts'
 import type { BulkFilter } from '../../src/admin/bulk/filter.ts'
 import type { Cause } from '../../tools/console/protocol.ts'
@@ -15,15 +16,18 @@ import { filterOf, linkToItems, linkToStory, type Parameters } from '../data/pla
 import { useRead } from '../data/read.ts'
 import { number, placedError, visible } from '../parts/format.ts'
 import { Answered, Badge, Card, Empty, Name, Page } from '../parts/layout.tsx'
-import { causeOf } from '../parts/states.tsx'
+import { causeOf, Why } from '../parts/states.tsx'
 import { Table } from '../parts/table.tsx'
 import { Time } from '../parts/time.tsx'
 import { Places } from './error-places.tsx'
+import { OrderOf } from './money.tsx'
 
 type Of = BulkFilter['of']
 
 /** A redrive of other waiting rows would achieve nothing. */
 const FAILING = ['job-fails', 'no-queue', 'broker-refuses', 'unconfirmed', 'handler-fails']
+/** The heading and a first row need this much of the screen. */
+const ROW_PX = 240
 const BOXES = { inbox: 'At consumers', outbox: 'In the outbox' } as const
 
 export function MessagesPage(parameters: Parameters) {
@@ -60,10 +64,12 @@ function Unfinished({ of, parameters }: { readonly of: Of; readonly parameters: 
     Object.entries(filter).every(
       ([name, value]) => name === 'error' || value === undefined || value === Reflect.get(own, name),
     )
+  const loaded = useRead('causes', { of })
+  const isPlaced = (loaded.answer ?? loaded.failure) !== undefined
   return (
     <>
       <Card title="By cause">
-        <Answered loaded={useRead('causes', { of })}>
+        <Answered loaded={loaded}>
           {({ causes, isCut }) =>
             causes.length === 0 && isCut ? (
               <Empty icon="info" title="Nothing was found, but not all rows could be read" />
@@ -79,7 +85,7 @@ function Unfinished({ of, parameters }: { readonly of: Of; readonly parameters: 
                   rows={causes}
                   keyOf={(one) => JSON.stringify(one.filter)}
                   isCurrent={isChosen}
-                  columns={causeColumns(isCut)}
+                  columns={causeColumns()}
                 />
                 {isCut && (
                   <p class="card-body muted">
@@ -91,14 +97,22 @@ function Unfinished({ of, parameters }: { readonly of: Of; readonly parameters: 
           }
         </Answered>
       </Card>
-      {filter.waiting !== undefined && <Rows filter={filter} after={parameters['after']} />}
+      {filter.waiting !== undefined && <Rows filter={filter} after={parameters['after']} isPlaced={isPlaced} />}
     </>
   )
 }
 
-function causeColumns(isCut: boolean) {
+function causeColumns() {
   return [
-    ['Cause', ({ filter }: Cause) => <a href={linkToItems(filter)}>{causeOf(filter.cause ?? 'waiting', filter.of)}</a>],
+    [
+      'Cause',
+      ({ filter, why }: Cause) => (
+        <>
+          <a href={linkToItems(filter)}>{causeOf(filter.cause ?? 'waiting', filter.of)}</a>
+          <Why why={why} />
+        </>
+      ),
+    ],
     ['State', ({ filter }: Cause) => <Shelf {...filter} />, 'tight'],
     [
       'What',
@@ -110,7 +124,7 @@ function causeColumns(isCut: boolean) {
       ),
       'wide',
     ],
-    ['Count', ({ count }: Cause) => `${number(count)}${isCut ? '+' : ''}`, 'number'],
+    ['Count', ({ count, isCut }: Cause) => `${number(count)}${isCut ? '+' : ''}`, 'number'],
     ['Since', ({ oldestAtMs }: Cause) => <Time atMs={oldestAtMs} as="age" />, 'tight'],
     ['Actions', ({ filter }: Cause) => <BulkButtons filter={filter} />, 'actions'],
   ] as const
@@ -134,10 +148,23 @@ function BulkButtons({ filter }: { readonly filter: BulkFilter }) {
   )
 }
 
-function Rows({ filter, after }: { readonly filter: BulkFilter; readonly after: string | undefined }) {
+interface RowsProps {
+  readonly filter: BulkFilter
+  readonly after: string | undefined
+  /** The causes above them have their height. */
+  readonly isPlaced: boolean
+}
+
+function Rows({ filter, after, isPlaced }: RowsProps) {
   const { of } = filter
   const loaded = useRead('items', { filter, after })
   const next = loaded.answer?.after
+  const card = useRef<HTMLDivElement>(null)
+  const isDrawn = isPlaced && loaded.answer !== undefined
+  useLayoutEffect(() => {
+    const top = card.current?.getBoundingClientRect().top ?? 0
+    if (isDrawn && (top < 0 || top > innerHeight - ROW_PX)) card.current?.scrollIntoView()
+  }, [isDrawn, linkToItems(filter, after)])
   const pages = (
     <>
       {filter.error !== undefined && <BulkButtons filter={filter} />}
@@ -151,39 +178,42 @@ function Rows({ filter, after }: { readonly filter: BulkFilter; readonly after: 
   )
   const linkOf = ({ id, messageId = id }: BulkItem) => linkToStory(of === 'operations' ? { id } : { messageId })
   return (
-    <Card title={subjectOf(filter).replace(/^./, (first) => first.toUpperCase())} actions={pages}>
-      <Answered loaded={loaded}>
-        {({ items }) =>
-          items.length === 0 ? (
-            <Empty
-              icon={next ? 'search' : 'check'}
-              title={next ? 'None among these rows. Try the next page' : 'None left'}
-            />
-          ) : (
-            <Table
-              label="Rows"
-              rows={items}
-              keyOf={({ id }) => id}
-              columns={[
-                [
-                  'Id',
-                  (item) => (
-                    <a href={linkOf(item)}>
-                      <Name text={item.messageId ?? item.id} />
-                    </a>
-                  ),
-                ],
-                (filter.kind ?? filter.topic) === undefined && ['What', ({ name }) => <Name text={name} />],
-                filter.cause === undefined && ['Cause', ({ cause }) => causeOf(cause, of)],
-                ['Since', ({ sinceMs }) => <Time atMs={sinceMs} />, 'tight'],
-                ['Last error', (item) => <span class="muted">{visible(placedError(item))}</span>, 'wide'],
-                ['Actions', (item) => <RowActs filter={filter} item={item} />, 'actions'],
-              ]}
-            />
-          )
-        }
-      </Answered>
-    </Card>
+    <div ref={card}>
+      <Card title={subjectOf(filter).replace(/^./, (first) => first.toUpperCase())} actions={pages}>
+        <Answered loaded={loaded}>
+          {({ items, money }) =>
+            items.length === 0 ? (
+              <Empty
+                icon={next ? 'search' : 'check'}
+                title={next ? 'None among these rows. Try the next page' : 'None left'}
+              />
+            ) : (
+              <Table
+                label="Rows"
+                rows={items}
+                keyOf={({ id }) => id}
+                columns={[
+                  [
+                    'Id',
+                    (item) => (
+                      <a href={linkOf(item)}>
+                        <Name text={item.messageId ?? item.id} />
+                      </a>
+                    ),
+                  ],
+                  (filter.kind ?? filter.topic) === undefined && ['What', ({ name }) => <Name text={name} />],
+                  money.some(({ label }) => label) && ['Order', ({ id }) => <OrderOf money={money} id={id} />],
+                  filter.cause === undefined && ['Cause', ({ cause }) => causeOf(cause, of)],
+                  ['Since', ({ sinceMs }) => <Time atMs={sinceMs} />, 'tight'],
+                  ['Last error', (item) => <span class="muted">{visible(placedError(item))}</span>, 'wide'],
+                  ['Actions', (item) => <RowActs filter={filter} item={item} />, 'actions'],
+                ]}
+              />
+            )
+          }
+        </Answered>
+      </Card>
+    </div>
   )
 }
 

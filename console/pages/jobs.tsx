@@ -12,7 +12,7 @@ import { linkTo, linkToStory, type Parameters } from '../data/place.ts'
 import { useRead } from '../data/read.ts'
 import { Choice, Text } from '../parts/fields.tsx'
 import { Answered, Badge, Empty, Name, Page } from '../parts/layout.tsx'
-import { State } from '../parts/states.tsx'
+import { State, Why } from '../parts/states.tsx'
 import { Table } from '../parts/table.tsx'
 import { Time } from '../parts/time.tsx'
 
@@ -100,6 +100,7 @@ function Jobs({ jobs }: { readonly jobs: readonly ListedJob[] }) {
         ['Kind', ({ kind }) => <Name text={kind} />],
         ['Scope', ({ scope }) => <Name text={scope} />],
         ['State', badges, 'tight'],
+        jobs.some(({ why }) => why) && ['Why', ({ why }) => <Why why={why} />, 'wide'],
         has('dueAtMs')
           ? ['Due', ({ dueAtMs }) => dueAtMs !== null && <Time atMs={dueAtMs} />, 'tight']
           : ['Created', ({ createdAtMs }) => <Time atMs={createdAtMs} />, 'tight'],

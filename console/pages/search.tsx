@@ -5,6 +5,7 @@
  */
 
 import { useEffect, useRef } from 'preact/hooks'
+import type { OrderMoney } from '../../src/admin/order-money.ts'
 import type { Hit, HitCall } from '../../src/admin/search/query.ts'
 import { linkTo, linkToStory, type Parameters, place } from '../data/place.ts'
 import { refresh, useRead } from '../data/read.ts'
@@ -15,7 +16,10 @@ import { Answered, Badge, Card, Empty, Facts, Gaps, Name, Page, Sentences } from
 import { State } from '../parts/states.tsx'
 import { Table } from '../parts/table.tsx'
 import { Time } from '../parts/time.tsx'
+import { Money, OrderOf } from './money.tsx'
 
+/** A customer's list has marks in its rows. */
+const ORDERS_TOLD = 3
 const REPEATED =
   'A marked call took effect more than once for one reference. Check at the provider whether that was meant.'
 
@@ -71,7 +75,7 @@ function Examples() {
   const facts = {
     "An order's reference": <Name text="order-4711" />,
     "The provider's id of a charge": <Name text="ch_…" />,
-    'A customer and a key': <Name text="acme order-4711" />,
+    'A customer with an order or a key': <Name text="acme order-4711" />,
     'A customer': <Name text="acme" />,
     'A reference from a response': <Name text="op_…" />,
     Also: "a provider's key, or the id of an operation or a message",
@@ -89,15 +93,21 @@ function SearchLink({ text }: { readonly text: string | undefined }) {
   return text ? <a href={linkTo('search', { text })}>{visible(text)}</a> : null
 }
 
-function Call({ effect, state, reference, amount, currency, isRepeated }: HitCall) {
+function Call({ effect, state, reference, amount, currency, result, isRepeated }: HitCall) {
+  const isCorrected = state !== 'done' && result === 'applied'
   return (
     <div>
       <span class="muted">{visible(effect)}</span> <SearchLink text={reference} />{' '}
       {amount && `${amount}\u00a0${currency} `}
-      {state !== 'done' && <State state={state} />}
+      {isCorrected ? <Badge tone="warn">took effect</Badge> : state !== 'done' && <State state={state} />}
       {isRepeated && <Badge tone="bad">more than once</Badge>}
     </div>
   )
+}
+
+function toldOf(hits: readonly Hit[]): OrderMoney[] {
+  const orders = new Map(hits.flatMap(({ money = [] }) => money).map((order) => [JSON.stringify(order), order]))
+  return [...orders.values()].filter(({ isRepeated }) => isRepeated || orders.size <= ORDERS_TOLD)
 }
 
 function Hits({ text, after }: { readonly text: string; readonly after: string | undefined }) {
@@ -106,6 +116,7 @@ function Hits({ text, after }: { readonly text: string; readonly after: string |
     <Answered loaded={useRead('search', { text, after }, Infinity)}>
       {({ hits, summary, unsearched, after: next }) => (
         <>
+          <Money money={toldOf(hits)} />
           {hits.length === 0 ? (
             <div class="card">
               <Empty icon="search" title="Nothing found">
@@ -137,9 +148,11 @@ function Hits({ text, after }: { readonly text: string; readonly after: string |
                   ['State', ({ state }) => <State state={state} />, 'tight'],
                   ['When', ({ atMs }) => <Time atMs={atMs} />, 'tight'],
                   ['Customer', ({ scope }) => <SearchLink text={scopeParts(scope)[0]} />],
-                  hits.some(({ calls }) => calls) && [
+                  hits.some(({ calls, money }) => calls ?? money) && [
                     'Calls',
-                    ({ calls }) => calls?.map((call) => <Call key={call.effect} {...call} />),
+                    ({ calls, money = [] }) =>
+                      calls?.map((call) => <Call key={call.effect} {...call} />) ??
+                      money.map((order) => <OrderOf money={[order]} id={order.operations[0] ?? ''} />),
                     'wide',
                   ],
                   [

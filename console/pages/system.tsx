@@ -204,7 +204,7 @@ function Places({ lanes, queues, schedules }: System) {
             rows={rows}
             keyOf={({ name }) => name}
             columns={[
-              ['Queue', ({ name }) => <Name text={name} />],
+              ['Queue', ({ name }) => <Name text={name} />, 'wide'],
               ['Ready', ({ ready }) => figure(ready), 'number'],
               ['Unacked', ({ unacknowledged }) => figure(unacknowledged), 'number'],
               [

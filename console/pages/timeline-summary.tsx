@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { MoneyCall, OrderMoney } from '../../src/admin/order-money.ts'
 import type { TimelineEntry } from '../../src/admin/timeline/entry.ts'
 import { counted, number, visible } from '../parts/format.ts'
 import type { Tone } from '../parts/layout.tsx'
@@ -28,8 +29,15 @@ const RESULTS: Readonly<Record<string, readonly [string, Tone]>> = {
 
 const total = (entries: readonly TimelineEntry[]) => entries.reduce((sum, { count = 1 }) => sum + count, 0)
 
-export function Summary({ entries }: { readonly entries: readonly TimelineEntry[] }) {
-  const figures = [...arrivals(entries), ...calls(entries), ...problems(entries), ...messages(entries)]
+export function Summary({
+  entries,
+  money,
+}: {
+  readonly entries: readonly TimelineEntry[]
+  readonly money: readonly OrderMoney[]
+}) {
+  const judged = money.flatMap((order) => order.calls)
+  const figures = [...arrivals(entries), ...calls(entries, judged), ...problems(entries), ...messages(entries)]
   if (figures.length === 0) return null
   return (
     <dl class="figures">
@@ -54,24 +62,35 @@ function arrivals(entries: readonly TimelineEntry[]): Figure[] {
   )
   const [again, replayed] = [total(repeats), total(repeats.filter(({ event }) => event === 'repeated'))]
   const refused = again > replayed ? `, ${number(again - replayed)} refused` : ''
-  const note = again === 0 ? 'no repeat is recorded' : `${number(replayed)} replayed${refused}`
+  const note = again === 0 ? 'with this key' : `${number(replayed)} replayed${refused}`
   const label = first.part === 'request' ? 'The request came' : 'It was called'
   return [{ label, value: counted(again + 1, 'time'), note, tone: again > 0 ? 'repeat' : 'plain' }]
 }
 
-function calls(entries: readonly TimelineEntry[]): Figure[] {
+function calls(entries: readonly TimelineEntry[], judged: readonly MoneyCall[]): Figure[] {
   const begun = entries.filter(({ part, event }) => part === 'call' && event === 'called')
   return begun.slice(0, CALLS_MAX).map(({ id, name }) => {
     const own = entries.filter((entry) => entry.part === 'call' && entry.id === id && entry.name === name)
     const sent = total(own.filter(({ event }) => event.startsWith('called')))
     const [value, tone] = RESULTS[own.findLast(({ event }) => event in RESULTS)?.event ?? ''] ?? ['Resolved', 'info']
-    return { label: `The call ${name}`, value, note: `sent ${sent === 1 ? 'once' : counted(sent, 'time')}`, tone }
+    const figure = {
+      label: `The call ${name}`,
+      value,
+      note: `sent ${sent === 1 ? 'once' : counted(sent, 'time')}`,
+      tone,
+    }
+    const paid = judged.filter((call) => call.operation === id && call.effect === name && call.result === 'applied')
+    if (paid.some(({ isRepeated }) => isRepeated))
+      return { ...figure, value: 'Took effect', note: 'one of several payments for its order', tone: 'bad' }
+    return paid.length > 0 && paid.every(({ extra }) => extra)
+      ? { ...figure, value: 'Took effect', note: `although it is recorded as ${value.toLowerCase()}`, tone: 'warn' }
+      : figure
   })
 }
 
 function problems(entries: readonly TimelineEntry[]): Figure[] {
   const kinds = [
-    ['unaccounted', 'Extra calls', 'besides the recorded one'],
+    ['unaccounted', 'Unaccounted calls', 'the recorded result lacks them'],
     ['crashed', 'Crashes', 'a process died or stalled'],
     ['failed', 'Failed attempts', 'the handler threw'],
   ] as const

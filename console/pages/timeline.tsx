@@ -16,6 +16,7 @@ import { Answered, Badge, Card, Commands, Empty, Facts, Name, Page, Sentences } 
 import { State } from '../parts/states.tsx'
 import { Time } from '../parts/time.tsx'
 import { LastError } from './error-places.tsx'
+import { Money } from './money.tsx'
 import { ChildrenOf } from './timeline-children.tsx'
 import { Lanes, withLinks } from './timeline-lanes.tsx'
 import { Summary } from './timeline-summary.tsx'
@@ -58,7 +59,7 @@ export function TimelinePage({ id, messageId = '' }: Parameters) {
 }
 
 function Told(story: Story) {
-  const { operation, message, parents, entries, next, unrecorded } = story
+  const { operation, message, parents, money, entries, next, unrecorded } = story
   const shownId = operation?.id ?? message?.id ?? ''
   const children = (isOwn: boolean) =>
     parents
@@ -78,10 +79,11 @@ function Told(story: Story) {
         </div>
       ) : (
         <>
+          <Money money={money} />
           {children(true)}
           <About {...story} />
           {children(false)}
-          <Summary entries={counted} />
+          <Summary entries={counted} money={money} />
           <LastError {...story} />
           {next.length > 0 && <Next {...story} />}
           <Card title="What happened">

@@ -23,6 +23,7 @@ interface TextProps extends Props {
 
 /** As `once.admin` takes for a reason. */
 const CHARS_MAX = 1_000
+const MORE_THAN_SPACES = { pattern: '.*\\S.*', title: 'Enter more than spaces.' }
 
 export function Text({ label, hint, value = '', onChange, suggestions, type = 'text', ...more }: TextProps) {
   return (
@@ -32,6 +33,7 @@ export function Text({ label, hint, value = '', onChange, suggestions, type = 't
           <input
             {...ids}
             {...more}
+            {...(more.required === true && MORE_THAN_SPACES)}
             type={type}
             value={value}
             maxLength={CHARS_MAX}

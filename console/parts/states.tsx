@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { ListedJob } from '../../src/admin/search/list-jobs.ts'
 import type { StandstillState } from '../../src/contracts/store/admin/inspector.ts'
 import type { FindingState } from '../../src/domain/standstill/finding.ts'
 import { visible } from './format.ts'
@@ -96,7 +97,7 @@ const lookUp = <Value,>(words: Readonly<Record<string, Value>>, code: string) =>
   Object.hasOwn(words, code) ? words[code] : undefined
 
 export const WHY_LISTED = {
-  extra: 'In addition to the recorded result',
+  extra: 'A proof has shown it',
   cancelled: 'The operation was aborted',
   replaced: 'The job was replaced',
   resolved: 'The operation was resolved as not applied',
@@ -124,4 +125,9 @@ export function causeOf(cause: string, of: string): string {
 
 export function State({ state }: { readonly state: string }) {
   return <Badge tone={lookUp(TONES, state)}>{visible(state)}</Badge>
+}
+
+/** Why a job does not run. */
+export function Why({ why }: Pick<ListedJob, 'why'>) {
+  return why ? <p class="muted">{visible(why.text).replace(/^./, (first) => first.toUpperCase())}.</p> : null
 }

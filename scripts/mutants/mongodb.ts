@@ -122,7 +122,7 @@ export const mongodbMutants: readonly Mutant[] = [
   }),
   ...inFile(`${STORE}/job/steps.ts`, {
     'mongodb-step-without-fence': [
-      "if (!(await this.#passFence(lease, stepId))) return 'fenced'",
+      "if (!(await this.#passFence(owner, stepId))) return 'fenced'",
       '',
       JOB_CASES,
       'a step that began in time and ends after its lease',

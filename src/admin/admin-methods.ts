@@ -43,6 +43,7 @@ import { published } from './resend/list-published-events.ts'
 import { resend } from './resend/requeue-published-events.ts'
 import { find } from './search/find.ts'
 import { listJobs } from './search/list-jobs.ts'
+import { money } from './search/money/money.ts'
 import { timeline } from './timeline/timeline.ts'
 
 export function createAdminMethods<Tx>(
@@ -70,6 +71,7 @@ export function createAdminMethods<Tx>(
     find: (query) => reading(() => find(engine, query)),
     show: (...given) => listing(() => show(engine, ...given)),
     timeline: (reference) => reading(() => timeline(engine, reference)),
+    money: (ids) => reading(() => money(engine, ids)),
     unfinished: (filter) => listing(() => unfinished(engine, filter)),
     refused: (filter) => reading(() => refusedJobs(store, filter)),
     jobs: (filter) => reading(() => listJobs(engine, filter)),

@@ -14,6 +14,7 @@ const LATER = [
   'find',
   'show',
   'timeline',
+  'money',
   'unfinished',
   'refused',
   'jobs',

@@ -1,13 +1,64 @@
 /**
- * Waiting job advice: what an operator can do about a job in `op.waitFor` or `op.sleep`.
+ * Waiting job advice: why a job waits, and what an operator can do about one in `op.waitFor` or `op.sleep`.
  *
  * @module
  */
 
 import type { JobRecord } from '../contracts/store/job/job-store.ts'
 import type { Wait } from '../contracts/store/job/signal.ts'
+import type { Store } from '../contracts/store/store.ts'
 import { waitWords } from '../domain/job/step/suspend-for-wait.ts'
+import { obstaclesIn, type WhyWaiting, whyWaiting } from '../domain/standstill/why-waiting.ts'
 import { age } from './age-text.ts'
+
+const WAITS_FOR = {
+  'older-run': 'an older run of its key, which is still running',
+  limit: 'its turn under the limit of its kind',
+  timed: 'the next call of once.work',
+  worker: 'a worker with its kind and version. If one runs, its concurrency or that of the limit is used up',
+}
+
+/** By id, why each job would not run if it were due. */
+export async function whyEachWaits(
+  store: Store<unknown>,
+  jobs: readonly (Pick<JobRecord, 'id' | 'kind' | 'version' | 'scope'> & Partial<Pick<JobRecord, 'behind'>>)[],
+): Promise<Map<string, WhyWaiting>> {
+  const whys = new Map<string, WhyWaiting>()
+  if (jobs.length === 0) return whys
+  const obstacles = await obstaclesIn(store)
+  for (const job of jobs) {
+    const older = job.behind ? await store.jobs.find(job.behind) : undefined
+    const isBehind = typeof older?.leaseLeftMs === 'number'
+    whys.set(job.id, whyWaiting(obstacles, { ...job, kind: job.kind ?? '', overdueMs: 0, isBehind }))
+  }
+  return whys
+}
+
+export function whyText(why: WhyWaiting): string {
+  switch (why.cause) {
+    case 'paused':
+      return `its kind has been paused for ${age(why.pause.ageMs)}`
+    case 'retry-after': {
+      const { scope, call, endsInMs = 0 } = why
+      return `a Retry-After (${call}) holds its ${scope === undefined ? 'kind' : 'scope'} for ${age(endsInMs)} more`
+    }
+    case 'per-scope':
+      return `its scope runs as many jobs as limit.perScope allows: ${why.running}`
+    case 'older-run':
+    case 'limit':
+    case 'timed':
+    case 'worker':
+      return `waits for ${WAITS_FOR[why.cause]}`
+  }
+}
+
+/** For the notice of an act, which must not promise that a worker continues. Empty if the kind is not paused. */
+export async function pausedLine(store: Store<unknown>, job: JobRecord | undefined): Promise<string> {
+  const why = typeof job?.kind === 'string' ? (await whyEachWaits(store, [job])).get(job.id) : undefined
+  return why?.cause === 'paused' ? PAUSED : ''
+}
+
+export const PAUSED = 'Its kind is paused, so the job runs only after the pause has ended.'
 
 /** Undefined after its deadline: the job is then due like any other. */
 export function openWait(job: JobRecord | undefined): Wait | undefined {

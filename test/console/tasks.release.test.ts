@@ -162,7 +162,7 @@ describe.skipIf(!isInstalled)('a new user of the demo', { timeout: 300_000 }, ()
   test("sees a second charge in a customer's list", async () => {
     const user = await visit(demo.url)
     await user.search(demo.paidTwice)
-    await expect.poll(() => user.row('order-1000').count(), WAIT).toBe(2)
+    await expect.poll(() => user.row(/order-1000.*more than once/is).count(), WAIT).toBe(4)
   })
 
   test("runs one of thousands of delayed jobs now, and previews the abort of one customer's", async () => {

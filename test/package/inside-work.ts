@@ -245,6 +245,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'once.admin.purge': act(() => admin.purge()),
     'once.admin.standstills': reads(() => admin.standstills()),
     'once.admin.overview': reads(() => admin.overview()),
+    'once.admin.money': reads(() => admin.money([randomUUID()])),
     'once.admin.matching': reads(() => admin.matching({ of: 'inbox' })),
     'once.admin.show': reads(() => admin.show(missing)),
     'once.admin.find': reads(() => admin.find('missing')),

@@ -11,7 +11,7 @@ import type { ProcessRow } from '../../src/contracts/store/process-rows.ts'
 import type { Standstills } from '../../src/domain/standstill/standstills.ts'
 import type { CliIo } from './io.ts'
 import { stepsForEntries } from './list/bulk-commands.ts'
-import { ENTRY_LISTS, ENTRY_TABLES, type Entries } from './list/entries.ts'
+import { ENTRY_LISTS, ENTRY_TABLES, type Entries, type EntryList } from './list/entries.ts'
 import { findingTable, heldTable, lossTable, type PausedJobs, pauseTable } from './list/findings.ts'
 import { groupTables, isEntryGroup, totalTable } from './list/groups.ts'
 import { processesText } from './list/processes.ts'
@@ -50,7 +50,7 @@ export function printList(listed: Listed, json: boolean, io: CliIo, view: View =
     tableText(lossTable(findings)),
     tableText(pauseTable(findings, view.limit, view.pausedJobs)),
     ...ENTRY_LISTS.map((of) => entriesText(listed, of, view)),
-    refusedText(listed.refused ?? [], standstills, view.limit),
+    refusedText(listed.refused ?? [], standstills, listed.money ?? [], view.limit),
     ...groupTables(standstills, listed.advice).map(tableText),
     tableText(findingTable(findings, view.limit, listed.advice)),
     unread
@@ -68,7 +68,7 @@ export function printList(listed: Listed, json: boolean, io: CliIo, view: View =
   if (listed.processes !== undefined) io.out(`\n${processesText(listed.processes, view.limit)}`)
 }
 
-function entriesText(listed: Listed, of: keyof Entries, { limit }: View): string {
+function entriesText(listed: Listed, of: EntryList, { limit }: View): string {
   const table = ENTRY_TABLES[of](listed)
   const { title, rows } = table
   const stopped =

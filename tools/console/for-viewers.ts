@@ -5,7 +5,8 @@
  */
 
 import { type ListedCall, orderText } from '../../src/admin/inspection/unaccounted-calls.ts'
-import type { Reads } from './protocol.ts'
+import { withoutAmounts } from '../../src/admin/order-money.ts'
+import type { Reads, WithMoney } from './protocol.ts'
 
 type Filters = {
   readonly [Name in Exclude<keyof Reads, 'session'>]: (answer: Reads[Name]['answer']) => Reads[Name]['answer']
@@ -13,30 +14,43 @@ type Filters = {
 
 /** Operators may share the given answer, so no filter changes it. */
 export const FOR_VIEWERS: Filters = {
-  attention: hasNoFacts,
+  attention: withBareMoney,
   audit: hasNoFacts,
   causes: hasNoFacts,
-  items: hasNoFacts,
+  items: withBareMoney,
   jobs: (page) => ({ ...page, jobs: page.jobs.map((job) => ({ ...job, reference: null })) }),
   search(found) {
     const hits = found.hits.map((hit) => ({
       ...hit,
-      calls: hit.calls?.map(({ effect, state, atMs, isRepeated }) => ({ effect, state, atMs, isRepeated })),
+      calls: hit.calls?.map(({ effect, state, atMs, result, isRepeated }) => ({
+        effect,
+        state,
+        atMs,
+        result,
+        isRepeated,
+      })),
+      money: hit.money?.map(withoutAmounts),
     }))
     return { ...found, hits }
   },
-  story(story) {
+  story(given) {
+    const story = withBareMoney(given)
     if (story.operation?.listed === undefined) return story
     return { ...story, operation: { ...story.operation, listed: story.operation.listed.map(withoutFacts) } }
   },
   system: hasNoFacts,
-  unaccounted: (calls) => calls.map((call) => ({ ...withoutFacts(call), order: orderText(withoutFacts(call)) })),
+  unaccounted: (calls) =>
+    calls.map((call) => withBareMoney({ ...withoutFacts(call), order: orderText(withoutFacts(call)) })),
 }
 
 function hasNoFacts<Answer>(answer: Answer): Answer {
   return answer
 }
 
-function withoutFacts(call: ListedCall): ListedCall {
+function withBareMoney<Answer extends WithMoney>(answer: Answer): Answer {
+  return { ...answer, money: answer.money.map(withoutAmounts) }
+}
+
+function withoutFacts<Call extends ListedCall>(call: Call): Call {
   return { ...call, facts: undefined }
 }

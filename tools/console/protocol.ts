@@ -16,9 +16,10 @@ import type { CompareOptions, CompareReport, Difference } from '../../src/admin/
 import type { StatementRow } from '../../src/admin/comparison/statement-row.ts'
 import type { ShownOperation } from '../../src/admin/inspection/show.ts'
 import type { ListedCall } from '../../src/admin/inspection/unaccounted-calls.ts'
+import type { OrderMoney } from '../../src/admin/order-money.ts'
 import type { ShownMessage } from '../../src/admin/reading/message.ts'
 import type { UndoReference } from '../../src/admin/repair/undo.ts'
-import type { JobsFilter, JobsPage } from '../../src/admin/search/list-jobs.ts'
+import type { JobsFilter, JobsPage, ListedJob } from '../../src/admin/search/list-jobs.ts'
 import type { Hit, Hits } from '../../src/admin/search/query.ts'
 import type { TimelineEntry } from '../../src/admin/timeline/entry.ts'
 import type { TimelineParent } from '../../src/admin/timeline/parents.ts'
@@ -42,11 +43,16 @@ export interface Person {
 
 type Nothing = Record<never, never>
 
+/** Of the operations in an answer. */
+export interface WithMoney {
+  readonly money: readonly OrderMoney[]
+}
+
 /** Questions of viewers and operators. Open pages repeat them, and the server shares their answers. */
 export interface Reads {
   session: { given: Nothing; answer: Session }
   attention: { given: Nothing; answer: Attention }
-  unaccounted: { given: Nothing; answer: readonly (ListedCall & { readonly order: string })[] }
+  unaccounted: { given: Nothing; answer: readonly (ListedCall & WithMoney & { readonly order: string })[] }
   /** `text` is any id, reference or key, a customer, or a customer and a key with white space between them. */
   search: { given: { text: string; after?: string | undefined }; answer: Hits }
   story: { given: TimelineReference; answer: Story }
@@ -54,7 +60,8 @@ export interface Reads {
   items: { given: { filter: BulkFilter; after?: string | undefined }; answer: Items }
   jobs: { given: Omit<JobsFilter, 'limit'>; answer: JobsPage }
   system: { given: Nothing; answer: System }
-  audit: { given: Omit<AuditFilter, 'limit'>; answer: AuditPage }
+  /** With `isEach`, the entries of a bulk act have a row each. */
+  audit: { given: Omit<AuditFilter, 'limit'> & { isEach?: boolean | undefined }; answer: AuditPage }
 }
 
 /** Questions of operators only. */
@@ -113,7 +120,7 @@ export interface Session extends Person {
   readonly flags: string
 }
 
-export interface Attention {
+export interface Attention extends WithMoney {
   /** By the server's clock, which ages count from. Null while the first check runs, and the lists are then empty. */
   readonly checkedAtMs: number | null
   readonly standstills: readonly (Standstill & { /** The count is a lower bound. */ readonly isCut?: boolean })[]
@@ -124,7 +131,7 @@ export interface Attention {
   readonly unchecked: readonly string[]
 }
 
-export interface Story {
+export interface Story extends WithMoney {
   /** Without data. Null for a message, and if nothing is stored. */
   readonly operation: ShownOperation | null
   readonly message: Hit | null
@@ -141,6 +148,10 @@ export interface Cause {
   /** Selects exactly this group, for `items` and `bulk`. It has `waiting`, `cause` and `exact`, and may have `consumer`, and `kind` or `topic`. */
   readonly filter: BulkFilter
   readonly count: number
+  /** Not all rows of this group were read, so `count` is a lower bound. */
+  readonly isCut: boolean
+  /** Of waiting jobs: why the first of them does not run, if it is due or paused. */
+  readonly why?: ListedJob['why']
   readonly oldestAtMs: number
   readonly lastError: string | null
   /** The counted rows by the file and line of their last error. */
@@ -150,11 +161,11 @@ export interface Cause {
 export interface Causes {
   /** Oldest first. */
   readonly causes: readonly Cause[]
-  /** Not all rows were read, so counts are lower bounds and a cause may be missing. */
+  /** Not all rows were read, so a cause may be missing. */
   readonly isCut: boolean
 }
 
-export interface Items {
+export interface Items extends WithMoney {
   readonly items: readonly BulkItem[]
   /** Set if more rows may match, also after a short or empty page. */
   readonly after?: string | undefined
@@ -208,9 +219,16 @@ export interface Schedule {
   readonly nextAtMs?: number | undefined
 }
 
+export interface AuditRow extends AuditedAct {
+  readonly about?: TimelineReference | undefined
+  /** Set if its dry run has found no obstacle. */
+  readonly undo?: Act | undefined
+  /** The row is the newest entry of a bulk act. `after` is the position of a page that begins with it. */
+  readonly bulk?: { readonly count: number; readonly after: string | undefined } | undefined
+}
+
 export interface AuditPage {
-  /** `undo` is set for a kind of act that has one; its preview says whether it is still possible. */
-  readonly entries: readonly (AuditedAct & { readonly about?: TimelineReference; readonly undo?: Act })[]
+  readonly entries: readonly AuditRow[]
   readonly after?: string | undefined
 }
 
@@ -254,7 +272,8 @@ export type Act =
     }
   | { readonly act: 'account'; readonly providerKey: string }
   | { readonly act: 'accountForJob'; readonly id: string }
-  | { readonly act: 'accountForRows'; readonly id: string; readonly effect: string; readonly rows: number }
+  /** `rows: null` is its undo. */
+  | { readonly act: 'accountForRows'; readonly id: string; readonly effect: string; readonly rows: number | null }
   | { readonly act: 'undo'; readonly of: UndoReference }
   | PauseAct
 

@@ -19,7 +19,15 @@ import { UPLOAD_BYTES_MAX, uploads } from './statements/index.ts'
 export const UPLOADS_MAX = 2
 export const RUNS_MAX = 2
 const ACT_MS = 2 * SHARING.answerMs
-const CHECKING: Attention = { checkedAtMs: null, standstills: [], findings: [], advice: [], held: [], unchecked: [] }
+const CHECKING: Attention = {
+  checkedAtMs: null,
+  standstills: [],
+  findings: [],
+  advice: [],
+  held: [],
+  unchecked: [],
+  money: [],
+}
 
 /** The answer to a question of `Runs`. The work starts with the call. */
 export class Running {

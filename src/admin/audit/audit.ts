@@ -19,7 +19,7 @@ export interface AuditFilter {
   readonly actor?: string | undefined
   /** A whole name such as `inbox.redrive`, or a part such as `redrive` or `undo`. */
   readonly act?: string | undefined
-  /** The id of an operation or an event, or the name of a consumer. */
+  /** The id of an operation, an event, a message or an entry in the quarantine, or the name of a consumer. */
   readonly subject?: string | undefined
   /** Default 100; 1 to 1_000. */
   readonly limit?: number | undefined
@@ -60,9 +60,25 @@ export async function audit(store: Store<unknown>, filter: AuditFilter = {}): Pr
   const inspector = await store.inspector?.()
   if (inspector?.auditLog === undefined)
     throw unsupportedByStore(new TypeError(`${WHERE}: the store "${store.name}" cannot list its audit log`))
-  const rows = await inspector.auditLog({ ...period, actor, act, subject, after, limit })
+  const question = { ...period, actor, act, subject, after, limit }
+  let rows = await inspector.auditLog(question)
+  // No index has the ids in `detail`, so they are not searched for an operation.
+  const isOnOperation = [act, ...rows.map((row) => row.act)].some((name) => /^(operation|effect)\./.test(name ?? ''))
+  if (subject !== undefined && !isOnOperation) {
+    const naming = await inspector.auditLog({ ...question, subject: undefined, detail: namingPattern(subject) })
+    const others = naming.filter(({ id }) => !rows.some((row) => row.id === id))
+    if (others.length > 0) rows = [...rows, ...others].sort((one, other) => other.atMs - one.atMs).slice(0, limit)
+  }
   // In rows of earlier releases, the detail may hold an error text.
   return rows.map(({ detail, ...entry }) => ({ ...entry, ...namedIn(detail), text: actSentence({ ...entry, detail }) }))
+}
+
+/** Matches the details whose sentence shows this id. */
+function namingPattern(id: string): string {
+  const literal = JSON.stringify(id)
+    .slice(1, -1)
+    .replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')
+  return `"(messageId|quarantine|run)" ?: ?"?${literal}"?[,}]`
 }
 
 function namedIn(detail: string | null): Pick<AuditedAct, 'messageId' | 'entryId' | 'providerKey' | 'rows' | 'run'> {

@@ -24,6 +24,8 @@ const DEEDS: ReadonlyMap<string, string> = new Map(
     'effect.confirm': 'confirmed the result of the call',
     'effect.unaccounted': 'proved an additional call',
     'effect.account': 'accounted for the additional call',
+    'effect.account.undo': 'took back the accounting, so the call is listed again',
+    'effect.accountRows.undo': "took back the accounting for a statement's rows",
     'effect.accountRows': "accounted for a statement's rows of the call",
     'outbox.redrive': 'redrove the event',
     'outbox.quarantine': 'quarantined the waiting event',
@@ -63,7 +65,7 @@ const PROOFS: ReadonlyMap<unknown, string> = new Map(
 export function actSentence(entry: AuditEntry & { readonly detail?: string | null | undefined }): string {
   const { act, actor, reason, detail } = entry
   const undone = /^\w+\.(\w+)\.undo$/.exec(act)?.[1]
-  const deed = undone === undefined ? (DEEDS.get(act) ?? `did ${act}`) : `took back the ${undone}`
+  const deed = DEEDS.get(act) ?? (undone === undefined ? `did ${act}` : `took back the ${undone}`)
   const { messageId, quarantine, proof, run, forMs } = Object(JSON.parse(detail ?? '{}')) as Record<string, unknown>
   const words = [
     `${actor} ${deed}`,

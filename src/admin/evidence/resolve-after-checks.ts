@@ -36,7 +36,7 @@ export interface ResolveOptions extends VersionedActOptions {
 export type CheckedResolveAnswer = ResolveAnswer | 'againstEvidence' | 'changed'
 
 /** Time for `undo` before a worker builds on a person's proof. */
-const PERSON_DELAY_MS = 30_000
+export const PERSON_DELAY_MS = 30_000
 const WEIGHINGS_MAX = 3
 
 const OVERRIDE = 'If you are sure, add --against-evidence (`againstEvidence: true`); the audit log records that.'

@@ -12,6 +12,7 @@ import { controlName } from '../../domain/claim/limits.ts'
 import { isCancelled } from '../../domain/stored/cancel-flag.ts'
 import { ACT_FLAGS, CLI } from '../../shared/cli-command.ts'
 import { shellWord } from '../../shared/shell-word.ts'
+import { age } from '../age-text.ts'
 import { type UndoableAct } from './undo-act.ts'
 
 const HOURS = `${UNDO_MS / 3_600_000} hours`
@@ -97,7 +98,7 @@ function continuation(job: JobRecord): string {
   if (kind === null)
     return `nothing runs until the caller retries with the same key. That retry ${goesOn}.\n${finishing(id)}`
   if (dueInMs === null) return 'the job waits for a proof.'
-  const when = dueInMs === 0 ? '' : `, in ${Math.ceil(dueInMs / 1_000)} s`
+  const when = dueInMs === 0 ? '' : `, in ${age(Math.ceil(dueInMs / 1_000) * 1_000)}`
   return `a worker for the kind ${shellWord(controlName(kind))} ${goesOn}${when}.`
 }
 

@@ -43,11 +43,26 @@ export class CallSearch {
     const wanted = new Set<string | undefined>(texts.map((text) => text.trim()))
     const hashes = [...wanted].flatMap((text) => this.#keys.map((key) => hashOf(text, key)))
     const rows = hashes.length === 0 ? [] : await this.finder.withHashes(part, hashes, limit + 1)
-    return this.#opened(part, rows, limit).filter(({ text }) => wanted.has(TEXT_IN[part](text)))
+    return this.#firstOpened(part, rows, limit).filter(({ text }) => wanted.has(TEXT_IN[part](text)))
   }
 
   async withFacts(ids: readonly string[], limit: number): Promise<CallRow[]> {
-    return this.#opened('facts', ids.length === 0 ? [] : await this.finder.withFacts(ids, limit + 1), limit)
+    return this.#firstOpened('facts', ids.length === 0 ? [] : await this.finder.withFacts(ids, limit + 1), limit)
+  }
+
+  /** Undefined if this process lacks its key. */
+  opened(part: HashedPart, row: CallRow): CallRow | undefined {
+    if (!isEncrypted(row.text)) return row
+    for (const ring of this.#rings) {
+      try {
+        return { ...row, text: decryptText(row.text, stepPlace(part, row.operation, row.effect), ring) ?? 'null' }
+      } catch (error) {
+        // Another ring may have its key.
+        if (!isOnceError(error)) throw error
+      }
+    }
+    this.unsearched.add(KEY_MISSING)
+    return undefined
   }
 
   /** Names the stored calls that `matching` cannot find, whatever the text. */
@@ -76,20 +91,8 @@ export class CallSearch {
     return false
   }
 
-  #opened(part: HashedPart, rows: readonly CallRow[], limit: number): CallRow[] {
+  #firstOpened(part: HashedPart, rows: readonly CallRow[], limit: number): CallRow[] {
     if (rows.length > limit) this.unsearched.add(`Only ${limit} of the matching calls were read.`)
-    return rows.slice(0, limit).flatMap((row) => {
-      if (!isEncrypted(row.text)) return row
-      for (const ring of this.#rings) {
-        try {
-          return { ...row, text: decryptText(row.text, stepPlace(part, row.operation, row.effect), ring) ?? 'null' }
-        } catch (error) {
-          // Another ring may have its key.
-          if (!isOnceError(error)) throw error
-        }
-      }
-      this.unsearched.add(KEY_MISSING)
-      return []
-    })
+    return rows.slice(0, limit).flatMap((row) => this.opened(part, row) ?? [])
   }
 }

@@ -12,11 +12,13 @@ import { keyInPayload } from '../../domain/job/key-in-payload.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import type { ScopeInput } from '../../domain/operation/identity.ts'
 import { referenceIn } from '../../domain/stored/call-hashes.ts'
+import { mayBeLaterRun } from '../../domain/stored/runs-per-key.ts'
 import { withWait } from '../../domain/stored/wait-names.ts'
 import { choiceOption, describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
 import { UUID } from '../reference.ts'
 import { withinScope } from '../scope-filter.ts'
+import { whyEachWaits, whyText } from '../waiting-job-advice.ts'
 import { callSearch } from './calls.ts'
 import { ifAllowed } from './shared-state.ts'
 
@@ -62,6 +64,8 @@ export interface ListedJob {
   readonly dueAtMs: number | null
   /** Set if it is `waiting`, which lasts until `dueAtMs` at most. */
   readonly wait?: Wait | undefined
+  /** Why a due job does not run, in the words of its timeline. Other waiting jobs have it while their kind is paused. */
+  readonly why?: { readonly cause: string; readonly text: string } | undefined
   readonly failures: number
   readonly cancelled: boolean
 }
@@ -115,7 +119,11 @@ export async function listJobs(engine: Engine<unknown>, filter: JobsFilter = {})
   const { found, end } = merged(reads, limit, isFinished ? -1 : 1)
   const ids = found.map(({ id }) => id)
   const [starts, references] = [await pages.payloadStarts(ids), await referencesOf(engine, ids)]
-  const jobs = found.map((job) => listed(job, starts.get(job.id) ?? '', references.get(job.id) ?? null, nowMs))
+  const whys = await whysOf(engine, found, nowMs)
+  const jobs = found.map((job) => ({
+    ...listed(job, starts.get(job.id) ?? '', references.get(job.id) ?? null, nowMs),
+    ...whys.get(job.id),
+  }))
   const kinds = [...new Set([...queues, ...jobs].map((one) => one.kind))].sort()
   return { jobs, kinds, ...(end && { after: `${end.atMicros}_${end.id}` }) }
 }
@@ -157,6 +165,21 @@ async function referencesOf(engine: Engine<unknown>, ids: readonly string[]): Pr
   for (const { operation, text } of calls?.sort((one, other) => one.atMs - other.atMs) ?? [])
     references.set(operation, references.get(operation) ?? referenceIn(text))
   return references
+}
+
+async function whysOf({ store }: Engine<unknown>, jobs: readonly PagedJob[], nowMs: number) {
+  const waiting = jobs.filter(({ state, isHeld }) => state === 'processing' && !isHeld)
+  const due = new Set(waiting.filter((job) => stateOf(job, nowMs) === 'due').map(({ id }) => id))
+  // Only the record tells whether a run is behind an older one.
+  const withBehind = async (job: PagedJob) =>
+    (due.has(job.id) && mayBeLaterRun(job.id) && (await ifAllowed(new Set(), 'runs', () => store.jobs.find(job.id)))) ||
+    job
+  const whys = [...(await whyEachWaits(store, await Promise.all(waiting.map(withBehind))))]
+  return new Map(
+    whys
+      .filter(([id, { cause }]) => due.has(id) || cause === 'paused')
+      .map(([id, why]) => [id, { why: { cause: why.cause, text: whyText(why) } }]),
+  )
 }
 
 function stateOf({ state, isHeld, atMicros, failures, waitsFor }: PagedJob, nowMs: number): ListedJob['state'] {

@@ -8,6 +8,7 @@ import type { InboxPlace, OperationRow, OutboxPlace, Position } from '../../cont
 import type { StepState } from '../../contracts/store/job/step-state.ts'
 import { identify, type ScopeInput, scopeParts } from '../../domain/operation/identity.ts'
 import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
+import type { MoneyCall, OrderMoney } from '../order-money.ts'
 import { type Period, periodOf } from '../period.ts'
 import { isName, UUID } from '../reference.ts'
 
@@ -20,6 +21,8 @@ export type FindQuery =
   | string
   | { readonly scope?: ScopeInput | undefined; readonly key: string }
   | { readonly providerKey: string }
+  /** An order's `facts.reference`, or the provider's id of a charge, within one tenant. */
+  | { readonly scope: ScopeInput; readonly reference: string }
   | CustomerQuery
 
 /** The operations of one customer, newest first. Without `migrate({ index: 'scope' })`, only recent ones with a call. */
@@ -46,6 +49,8 @@ export interface Hit {
   readonly scope?: string | undefined
   /** The calls that have `facts`, oldest first, as far as the role and the keys of this process can read them. */
   readonly calls?: readonly HitCall[] | undefined
+  /** Of the orders of its calls. Among up to five hits, an operation without calls has those of its jobs. */
+  readonly money?: readonly OrderMoney[] | undefined
 }
 
 export interface HitCall {
@@ -57,7 +62,9 @@ export interface HitCall {
   /** A decimal, such as `12.50`. */
   readonly amount?: string | undefined
   readonly currency?: string | undefined
-  /** It took effect, and so did a payment of this name and reference in another operation of the tenant. */
+  /** Of a call with money. It differs from `state` if a proof has come after a refusal. */
+  readonly result?: MoneyCall['result'] | undefined
+  /** It is a payment that took effect, and so did another one of this name and reference in the tenant. */
   readonly isRepeated: boolean
 }
 
@@ -74,6 +81,7 @@ export interface Hits {
 
 export type Question =
   | { readonly by: 'text' | 'providerKey'; readonly text: string }
+  | { readonly by: 'order'; readonly tenant: readonly string[]; readonly reference: string }
   | { readonly by: 'key'; readonly tenant: readonly string[]; readonly key: string }
   | {
       readonly by: 'customer'
@@ -93,11 +101,18 @@ export function questionOf(query: FindQuery): Question {
     throw new TypeError(`${WHERE} takes a text of 1 to ${TEXT_CHARS_MAX} characters, without U+0000`)
   }
   if (typeof query !== 'object' || query === null) {
-    throw new TypeError(`${WHERE} takes a text, { scope, key }, { providerKey } or { scope }, got ${describe(query)}`)
+    throw new TypeError(
+      `${WHERE} takes a text, { scope, key }, { scope, reference }, { providerKey } or { scope }, got ${describe(query)}`,
+    )
   }
   if ('providerKey' in query) {
     refuseUnknownOptions(WHERE, query, ['providerKey'])
     return { by: 'providerKey', text: isName(`${WHERE} providerKey`, query.providerKey) ? query.providerKey : '' }
+  }
+  if ('reference' in query) {
+    refuseUnknownOptions(WHERE, query, ['scope', 'reference'])
+    const reference = isName(`${WHERE} reference`, query.reference) ? query.reference : ''
+    return { by: 'order', tenant: scopeParts(query.scope), reference }
   }
   if ('key' in query) {
     refuseUnknownOptions(WHERE, query, ['scope', 'key'])

@@ -118,7 +118,7 @@ function told(operation: LinkedOperation, happened: JobEvent, act?: AuditEntry):
     case 'undone':
       return [event, `an act on ${noun} was undone${why}`]
     case 'unaccounted':
-      return [event, `a call of ${noun} may have taken effect in addition to the recorded one${why}`]
+      return [event, `${act === undefined ? '' : 'after a proof, '}a call of ${noun} was listed as unaccounted${why}`]
     case 'resolved': {
       const signal = withWait(detail)?.wait.name
       if (signal !== undefined) return ['signalled', `${noun} got the signal "${signal}"`]

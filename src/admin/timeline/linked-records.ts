@@ -55,6 +55,14 @@ export class LinkedRecords {
     return first
   }
 
+  /** Adds operations to which no link leads. */
+  async include(ids: readonly string[]): Promise<void> {
+    const missing = ids.filter((id) => !this.operations.has(id))
+    this.isCut ||= missing.length > OPERATIONS_MAX
+    await this.#add(missing.slice(0, OPERATIONS_MAX).map((id) => ({ id })))
+    this.#tellApart()
+  }
+
   /** Whether the operation was looked for, and does not exist. */
   lacks(id: string): boolean {
     return this.#read.has(id) && this.#read.get(id) === undefined

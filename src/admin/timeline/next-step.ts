@@ -5,8 +5,7 @@
  */
 
 import { type JobRecord, LOOKS_PROVEN } from '../../contracts/store/job/job-store.ts'
-import type { Store } from '../../contracts/store/store.ts'
-import { type Obstacles, obstaclesIn, type WhyWaiting, whyWaiting } from '../../domain/standstill/why-waiting.ts'
+import type { WhyWaiting } from '../../domain/standstill/why-waiting.ts'
 import { isCancelled } from '../../domain/stored/cancel-flag.ts'
 import { age } from '../age-text.ts'
 import { awaitsCheck } from '../evidence/call-evidence.ts'
@@ -32,7 +31,7 @@ import {
   secondRefundStep,
 } from '../operation-advice.ts'
 import { heldSteps, isHeldEvent } from '../parked-webhook-advice.ts'
-import { openWait, waitText } from '../waiting-job-advice.ts'
+import { openWait, waitText, whyText } from '../waiting-job-advice.ts'
 import type { TimelineEntry } from './entry.ts'
 import { entryOf, type LinkedOperation, nounWithId } from './linked-operation.ts'
 
@@ -40,30 +39,6 @@ type Next = readonly [event: string, advice: Advice, more?: Partial<TimelineEntr
 
 /** A placeholder, unless the name means the same in every shell. */
 const nameInCommand = (name: string) => (/^[a-z][\w.:-]*$/i.test(name) ? name : 'NAME')
-
-const WAITS_FOR = {
-  'older-run': 'an older run of its key, which is still running',
-  limit: 'its turn under the limit of its kind',
-  timed: 'the next call of once.work',
-  worker: 'a worker with its kind and version. If one runs, its concurrency or that of the limit is used up',
-}
-
-/** By the id of each due job. */
-export async function whyEachWaits(
-  store: Store<unknown>,
-  operations: readonly LinkedOperation[],
-): Promise<Map<string, WhyWaiting>> {
-  const whys = new Map<string, WhyWaiting>()
-  let obstacles: Obstacles | undefined
-  for (const { id, job } of operations) {
-    if (job?.dueInMs !== 0) continue
-    obstacles ??= await obstaclesIn(store)
-    const older = job.behind ? await store.jobs.find(job.behind) : undefined
-    const isBehind = typeof older?.leaseLeftMs === 'number'
-    whys.set(id, whyWaiting(obstacles, { ...job, kind: job.kind ?? '', overdueMs: 0, isBehind }))
-  }
-  return whys
-}
 
 /** @param isAlone - The timeline has no other operation, so advice need not name this one. */
 export function nextOf(operation: LinkedOperation, why: WhyWaiting | undefined, isAlone: boolean): TimelineEntry[] {
@@ -132,24 +107,10 @@ function steps(operation: LinkedOperation, job: JobRecord, why: WhyWaiting | und
 }
 
 function dueStep(noun: string, why: WhyWaiting, nowMs: number): Next {
-  switch (why.cause) {
-    case 'paused': {
-      const text = `${noun} is due, but its kind has been paused for ${age(why.pause.ageMs)}`
-      return ['paused', [text, act(`resume --kind ${nameInCommand(why.pause.name)}`)]]
-    }
-    case 'retry-after': {
-      const { scope, call, endsInMs = 0 } = why
-      const text = `${noun} is due, but a Retry-After (${call}) holds its ${scope === undefined ? 'kind' : 'scope'} for ${age(endsInMs)} more`
-      return ['due', [text], { atMs: Math.round(nowMs + endsInMs) }]
-    }
-    case 'per-scope':
-      return ['due', [`${noun} is due, but its scope runs as many jobs as limit.perScope allows: ${why.running}`]]
-    case 'older-run':
-    case 'limit':
-    case 'timed':
-    case 'worker':
-      return ['due', [`${noun} is due, and waits for ${WAITS_FOR[why.cause]}`]]
-  }
+  const reason = whyText(why)
+  const text = `${noun} is due, ${reason.startsWith('waits') ? 'and' : 'but'} ${reason}`
+  if (why.cause === 'paused') return ['paused', [text, act(`resume --kind ${nameInCommand(why.pause.name)}`)]]
+  return ['due', [text], why.cause === 'retry-after' ? { atMs: Math.round(nowMs + (why.endsInMs ?? 0)) } : {}]
 }
 
 function accountStep({ id, listed, refused }: LinkedOperation): Next[] {

@@ -10,13 +10,16 @@ import { repeatEntries } from '../../domain/repeat/timeline-entries.ts'
 import { LINKS_MAX } from '../../domain/transaction/links.ts'
 import { describe, refuseUnknownOptions } from '../../shared/options.ts'
 import { RELATIVES_MAX } from '../inspection/children.ts'
+import { isRefund, type OrderMoney } from '../order-money.ts'
 import { findId, isName } from '../reference.ts'
+import { moneyOf } from '../search/money/money.ts'
 import type { Hit } from '../search/query.ts'
+import { whyEachWaits } from '../waiting-job-advice.ts'
 import type { Entries } from './entry.ts'
 import { HISTORY_MAX } from './history.ts'
 import { isOfBatch, type LinkedOperation } from './linked-operation.ts'
 import { LinkedRecords, MESSAGES_MAX, OPERATIONS_MAX, type RecordReference, STARTERS_MAX } from './linked-records.ts'
-import { nextOf, whyEachWaits } from './next-step.ts'
+import { nextOf } from './next-step.ts'
 import { operationEntries, type Placed } from './operation-entries.ts'
 import { parentsIn, type TimelineParent } from './parents.ts'
 
@@ -25,6 +28,8 @@ export type TimelineReference = { readonly id: string } | { readonly messageId: 
 
 /** It can be passed to `JSON.stringify`. Without entries if nothing is stored under this name. */
 export interface Timeline extends Entries {
+  /** Of the orders of the named operation, or else of the other ones. Absent if none has a call with money. */
+  readonly money?: readonly OrderMoney[] | undefined
   /** The named message as `find` lists it, if the store has a trace of it. */
   readonly message?: Hit | undefined
   /** Lists the operations that have children, and begins with the named one. The timeline leaves it out if none has any. */
@@ -46,6 +51,9 @@ export async function timeline(engine: Engine<unknown>, reference: TimelineRefer
   }
   const records = new LinkedRecords(engine)
   const first = await records.gather(named)
+  const unsearched = new Set<string>()
+  const money = shownOf(await moneyOf(engine, [...records.operations.keys()], unsearched), named)
+  await records.include(money.flatMap(refundsOf))
   const operations = [...records.operations.values()]
   const repeats = await repeatEntries(engine, [...records.operations.keys(), ...records.messageIds])
   // Counts outlast their operation, whose id would then pass for a message's.
@@ -56,12 +64,16 @@ export async function timeline(engine: Engine<unknown>, reference: TimelineRefer
   const gaps = hasLinks
     ? gapsOf(records, first)
     : [`The store "${name}" keeps no links between operations, jobs and events.`]
-  const whys = await whyEachWaits(engine.store, operations)
+  const whys = await whyEachWaits(
+    engine.store,
+    operations.flatMap(({ job }) => (job?.dueInMs === 0 ? job : [])),
+  )
   const entries = sorted(placed, others)
   const namedId = 'messageId' in named ? normalisedId(named.messageId) : undefined
   const message = records.messages.flatMap(({ hits = [] }) => hits).find(({ id }) => id === namedId)
   const parents = parentsIn(operations, 'id' in named ? named.id : undefined)
   return {
+    ...(money.length > 0 && { money }),
     ...(message && { message }),
     ...(parents.length > 0 && { parents }),
     entries,
@@ -70,9 +82,24 @@ export async function timeline(engine: Engine<unknown>, reference: TimelineRefer
       ...others.flatMap(({ next }) => next),
     ],
     unrecorded: [
-      ...new Set([...(entries.length === 0 ? [] : gaps), ...others.flatMap(({ unrecorded }) => unrecorded)]),
+      ...new Set([
+        ...(entries.length === 0 ? [] : gaps),
+        ...unsearched,
+        ...others.flatMap(({ unrecorded }) => unrecorded),
+      ]),
     ],
   }
+}
+
+function shownOf(all: readonly OrderMoney[], named: RecordReference): OrderMoney[] {
+  const paid = all.filter(({ calls }) => calls.length > 0)
+  const own = paid.filter(({ operations }) => 'id' in named && operations.includes(named.id))
+  return own.length > 0 ? own : paid
+}
+
+/** A refund that the application has started later has no link to its payment. Another payment keeps its own timeline. */
+function refundsOf({ paymentJobs, calls }: OrderMoney): string[] {
+  return [...new Set([...paymentJobs.map(({ id }) => id), ...calls.filter(isRefund).map(({ operation }) => operation)])]
 }
 
 async function checked({ store }: Engine<unknown>, reference: TimelineReference): Promise<RecordReference | undefined> {

@@ -30,8 +30,9 @@ function decideAccount({ listed }: View, act: Act): Decision<AccountAnswer> {
 export function undoAccount(jobs: Changing, providerKey: string, act?: Act): Promise<'undone' | 'notFound' | 'busy'> {
   const decide = ({ listed, nowMs }: View): Decision<'undone' | 'notFound'> => {
     const recent = listed.filter(({ accountedAtMs }) => accountedAtMs !== null && accountedAtMs > nowMs - UNDO_MS)
-    if (recent.length === 0) return { answer: 'notFound' }
-    const audit = audited(act, 'effect.account.undo', providerKey)
+    const [first] = recent
+    if (first === undefined) return { answer: 'notFound' }
+    const audit = audited(act, 'effect.account.undo', `${first.id}/${first.effect}`, { providerKey })
     return { answer: 'undone', relist: recent.map(({ ref }) => ref), audit }
   }
   return perform(jobs, { doing: 'undoing an act', providerKey }, decide, { dryRun: act === undefined })

@@ -291,13 +291,13 @@ test('input from a browser is refused unless every member is known and valid', a
   expect((await order.shown()).audit).toEqual([])
 })
 
-test('the former number of rows is the undo of accountForRows, if the audit log has one', async (context) => {
+test('only the newest accounting for a difference has an undo, which accepts no rows any more', async (context) => {
   const order = await unknownOrder(placeOf((await onPostgres(context)).store))
   const ann = deskOf(order.once)
-  const rows = (count: number) => ({ act: 'accountForRows', ...order.charge, rows: count }) as const
-  expect((await ann.preview(rows(2))).undoing).toMatch(/^To take this back/)
-  expect([(await ann.act(rows(2))).undo, (await ann.act(rows(3))).undo]).toEqual([undefined, rows(2)])
-  expect((await ann.audit()).entries.map(({ undo }) => undo)).toEqual([rows(2), undefined])
+  const rows = (count: number | null) => ({ act: 'accountForRows', ...order.charge, rows: count }) as const
+  expect((await ann.preview(rows(2))).undoing).toBe('It can be undone.')
+  expect([(await ann.act(rows(2))).undo, (await ann.act(rows(3))).undo]).toEqual([rows(null), rows(null)])
+  expect((await ann.audit()).entries.map(({ undo }) => undo)).toEqual([rows(null), undefined])
 })
 
 test('an extra call is listed, accounted for, and listed again from the audit log', async (context) => {
@@ -361,12 +361,14 @@ test('a stopped bulk act continues, and the audit log offers the undo of each ro
     { stopped: true, done: 10 },
     { done: 48 },
   ])
-  const { entries, after } = await ann.audit()
-  expect([entries.filter(({ undo }) => undo).length, (await ann.audit(after)).entries.length]).toEqual([50, 10])
+  expect((await ann.audit()).entries.map(({ bulk: act }) => act?.count)).toEqual([58, undefined, undefined])
+  const each = (after?: string) => actReads.audit(once.admin, { after, isEach: true })
+  const { entries, after } = await each()
+  expect([entries.filter(({ undo }) => undo).length, (await each(after)).entries.length]).toEqual([50, 10])
   expect((await ann.act(entries[0]?.undo)).answer).toBe('undone')
   const { next } = await ann.message(entries[0]?.subject ?? '')
   expect((await ann.act(next[0]?.acts[0])).answer).toBe('redriven')
-  const undos = async () => (await ann.audit()).entries.slice(0, 4).map(({ undo }) => undo !== undefined)
+  const undos = async () => (await each()).entries.slice(0, 4).map(({ undo }) => undo !== undefined)
   expect(await undos(), 'redrive, undo, its discard, another discard').toEqual([true, false, false, true])
   vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 25 * 3_600_000 })
   context.onTestFinished(() => void vi.useRealTimers())

@@ -37,7 +37,10 @@ export function account(program: Command, io: CliIo): void {
     .option('--kind <kind>', 'the kind of job, for --refused')
     .option(...SCOPE_FILTER)
     .option('--effect <name>', 'the name of the call, for --all or --rows')
-    .option('--rows <count>', 'for a difference of compare: how many rows of the statement are accepted for the call')
+    .option(
+      '--rows <count>',
+      'for a difference of compare: how many rows of the statement are accepted for the call; none undoes that',
+    )
     .option('--lost-until <time>', 'accept the lost commits whose window in `list` ends at this time')
     .option(...IF_VERSION)
     .action((subject: string | undefined, flags: AccountFlags) => {
@@ -66,9 +69,10 @@ async function accountForOne(subject: string, flags: AccountFlags, io: CliIo): P
       '--all, --cause, --dry-run, --limit and --rate are for many at once: remove them, or the argument',
     )
   if ((flags.refused ?? flags.kind ?? flags.scope) !== undefined) throw new UsageError(USAGE)
-  if (effect === undefined ? rows !== undefined : !/^\d+$/.test(rows ?? '')) throw new UsageError(USAGE)
+  if (effect === undefined ? rows !== undefined : !/^(\d+|none)$/.test(rows ?? '')) throw new UsageError(USAGE)
   await actOnOne('accounted', flags, io, async (admin, act) => {
-    if (effect !== undefined) return await admin.accountForRows({ id: subject, effect, rows: Number(rows) }, act)
+    if (effect !== undefined)
+      return await admin.accountForRows({ id: subject, effect, rows: rows === 'none' ? null : Number(rows) }, act)
     // A provider key may look like an id.
     const answer = await admin.accountFor({ providerKey: subject }, act)
     return answer === 'notFound' && UUID.test(subject) ? await admin.accountFor({ id: subject }, act) : answer

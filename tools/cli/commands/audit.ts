@@ -18,7 +18,7 @@ export function audit(program: Command, io: CliIo): void {
   periodOptions(onceOptions(program.command('audit').description('list who did what and why, newest first')))
     .option('--actor <who>', 'only acts of this actor')
     .option('--act <name>', 'only this act, such as redrive or inbox.discard')
-    .option('--subject <id>', 'only acts on this operation or event, or on messages of this consumer')
+    .option('--subject <id>', 'only acts on this operation, event or message, or on messages of this consumer')
     .option('--limit <n>', 'entries (default: 100; at most 1000)', wholeNumber)
     .option('--after <entry>', 'continue after this entry')
     .action(async (flags: AuditFlags) => {

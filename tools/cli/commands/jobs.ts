@@ -11,7 +11,7 @@ import type { CliIo } from '../io.ts'
 import { withSameTarget } from '../list/target-flags.ts'
 import { type OnceFlags, onceOptions, withOnce } from '../load-once.ts'
 import { SCOPE_FILTER } from '../scope-flag.ts'
-import { actCommand, jsonLine, type NextStep, tableText } from '../table.ts'
+import { actCommand, flattened, jsonLine, type NextStep, tableText } from '../table.ts'
 import { wholeNumber } from '../whole-number.ts'
 
 export function jobs(program: Command, io: CliIo): void {
@@ -37,7 +37,8 @@ export function jobs(program: Command, io: CliIo): void {
 
 function jobsText(page: JobsPage): string {
   const time = (atMs: number | null) => (atMs === null ? null : new Date(atMs).toISOString())
-  const next: NextStep[] = []
+  const whys = new Map(page.jobs.flatMap(({ why }) => (why === undefined ? [] : [[why.cause, why.text] as const])))
+  const next = [...whys].map(([cause, text]): NextStep => [`${cause}: ${flattened(text)}`])
   if (page.jobs.some(({ state }) => state === 'delayed'))
     next.push(['To run a delayed job now', actCommand('redrive ID')])
   if (page.jobs.some(({ wait }) => wait?.for === 'signal'))
@@ -46,8 +47,8 @@ function jobsText(page: JobsPage): string {
   return tableText({
     title: 'Jobs',
     columns: ['ID', 'STATE', 'KIND', 'SCOPE', 'KEY', 'REFERENCE', 'CREATED', 'DUE'],
-    rows: page.jobs.map(({ id, state, cancelled, kind, scope, key, reference, createdAtMs, dueAtMs, wait }) => {
-      const words = wait === undefined ? state : waitWords(wait)
+    rows: page.jobs.map(({ id, state, cancelled, kind, scope, key, reference, createdAtMs, dueAtMs, wait, why }) => {
+      const words = (wait === undefined ? state : waitWords(wait)) + (why ? ` (${why.cause})` : '')
       return [
         id,
         cancelled ? `${words}, cancelled` : words,

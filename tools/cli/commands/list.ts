@@ -45,7 +45,7 @@ export function list(program: Command, io: CliIo): void {
       const print = async (once: LiveOnce<unknown>) => {
         const listed = await read(once.admin, { ...flags, limit })
         const processes = isWhole ? await runningProcesses(once.admin) : undefined
-        printList({ ...listed, processes }, json, withSameTarget(io, flags), {
+        printList({ ...listed, ...(await moneyIn(once.admin, listed)), processes }, json, withSameTarget(io, flags), {
           isWhole,
           limit,
           isOnMongo: isOnMongo(once),
@@ -88,6 +88,14 @@ async function read(admin: LiveAdmin, flags: ListFlags): Promise<Listed & Stands
     inbox: wants('inbox') ? (await admin.quarantined({ of: 'inbox', limit, after })).inbox : [],
     ...groups,
   }
+}
+
+async function moneyIn(
+  admin: LiveAdmin,
+  { operations, refused = [], effects }: Listed,
+): Promise<Pick<Listed, 'money'>> {
+  const money = await admin.money([...operations, ...refused, ...effects].map(({ id }) => id))
+  return money.length === 0 ? {} : { money }
 }
 
 /** A store without an inspector has not failed: it still has the lists of single entries. */

@@ -26,6 +26,7 @@ import {
   resolveStep,
   secondRefundStep,
 } from '../../../src/admin/operation-advice.ts'
+import { labelOf, type OrderMoney } from '../../../src/admin/order-money.ts'
 import { heldSteps, isHeldEvent } from '../../../src/admin/parked-webhook-advice.ts'
 import type { Quarantined } from '../../../src/admin/repair/quarantine.ts'
 import type { JobSummary } from '../../../src/contracts/store/job/job-store.ts'
@@ -36,18 +37,22 @@ import { NO_KIND, withCancelNote } from './groups.ts'
 export interface Entries extends Quarantined {
   readonly operations: readonly JobSummary[]
   readonly effects: readonly ListedCall[]
+  /** Of the operations in all these lists. */
+  readonly money?: readonly OrderMoney[] | undefined
 }
 
-export const ENTRY_LISTS: readonly (keyof Entries)[] = ['operations', 'effects', 'outbox', 'inbox']
+export type EntryList = Exclude<keyof Entries, 'money'>
 
-export const ENTRY_TABLES: Record<keyof Entries, (entries: Entries) => Table> = {
+export const ENTRY_LISTS: readonly EntryList[] = ['operations', 'effects', 'outbox', 'inbox']
+
+export const ENTRY_TABLES: Record<EntryList, (entries: Entries) => Table> = {
   operations: operationTable,
   effects: effectTable,
   outbox: outboxTable,
   inbox: inboxTable,
 }
 
-function operationTable({ operations }: Entries): Table {
+function operationTable({ operations, money = [] }: Entries): Table {
   const others = operations.filter((job) => !isKept(job) && !isHeldEvent(job) && !isSecondRefund(job))
   const advice: Advice[] = [
     ['See the steps, calls and history of one', 'show ID'],
@@ -65,7 +70,7 @@ function operationTable({ operations }: Entries): Table {
   return {
     title: 'Unfinished operations',
     next: advice.map(inFull),
-    columns: ['ID', 'STATE', 'AGE', 'SCOPE', 'KEY', 'KIND', 'REASON', 'CALLS WITHOUT A KNOWN RESULT'],
+    columns: ['ID', 'STATE', 'AGE', 'SCOPE', 'KEY', 'KIND', 'REASON', 'CALLS WITHOUT A KNOWN RESULT', 'ORDER'],
     rows: operations.map((job) => [
       job.id,
       job.state === 'processing' && needsCaller(job) ? 'needs-caller' : job.state,
@@ -80,11 +85,12 @@ function operationTable({ operations }: Entries): Table {
             `${name} (${age(ageMs)}, ${providerKey ? `provider key ${providerKey}` : 'search by your reference'})`,
         )
         .join(', '),
+      labelOf(money, job.id) || null,
     ]),
   }
 }
 
-export function effectTable({ effects }: Pick<Entries, 'effects'>): Table {
+export function effectTable({ effects, money = [] }: Pick<Entries, 'effects' | 'money'>): Table {
   const causes = new Set(effects.map(({ cause }) => cause ?? 'extra'))
   return {
     title: 'Calls that took effect, or may have, and that no outcome accounts for',
@@ -108,7 +114,7 @@ export function effectTable({ effects }: Pick<Entries, 'effects'>): Table {
       call.applied ? 'yes' : 'perhaps',
       call.providerKey,
       call.cause ?? 'extra',
-      orderText(call) || '-',
+      orderText(call, money) || '-',
       call.otherCalls?.join(', ') || '-',
     ]),
   }

@@ -11,6 +11,7 @@ import type { Timeline } from '../../../src/admin/timeline/timeline.ts'
 import { age, command, flattened, paragraphs, stepText, tableText } from '../table.ts'
 import { NO_KIND, withCancelNote } from './groups.ts'
 import { escaped } from './message-data.ts'
+import { moneyText } from './search-results.ts'
 import { timelineText } from './timeline.ts'
 
 export function operationText(operation: ShownOperation, timeline: Timeline): string {
@@ -18,6 +19,7 @@ export function operationText(operation: ShownOperation, timeline: Timeline): st
   // The database role may not read the timeline.
   const { parents = children === undefined ? [] : [parentOf(id, children)] } = timeline
   return paragraphs([
+    moneyText(timeline.money),
     factsText(operation),
     ...parents.map((parent) => childrenText(parent, id)),
     errorText(operation),

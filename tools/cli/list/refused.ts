@@ -6,6 +6,7 @@
 
 import { inFull } from '../../../src/admin/next-step.ts'
 import { refusedStep } from '../../../src/admin/operation-advice.ts'
+import { labelOf, type OrderMoney } from '../../../src/admin/order-money.ts'
 import type { RefusedJob } from '../../../src/admin/refused/list.ts'
 import type { Standstill } from '../../../src/contracts/store/admin/inspector.ts'
 import { actCommand, age, type NextStep, paragraphs, tableText } from '../table.ts'
@@ -18,16 +19,21 @@ const MANY: NextStep = [
   actCommand('account --refused --kind KIND --dry-run'),
 ]
 
-export function refusedText(jobs: readonly RefusedJob[], groups: readonly Standstill[], limit?: number): string {
+export function refusedText(
+  jobs: readonly RefusedJob[],
+  groups: readonly Standstill[],
+  money: readonly OrderMoney[],
+  limit?: number,
+): string {
   const isCut = jobs.length === limit
   const more: NextStep = ['To see more, add these options to list', `--state refused --after ${jobs.at(-1)?.id}`]
   const table = tableText({
     title: `Jobs that a provider has refused: ${isCut ? 'the first ' : ''}${jobs.length}`,
-    columns: ['ID', 'STATE', 'AGE', 'SCOPE', 'KEY', 'KIND', 'CAN RUN AGAIN', 'REASON'],
+    columns: ['ID', 'STATE', 'AGE', 'SCOPE', 'KEY', 'KIND', 'CAN RUN AGAIN', 'REASON', 'ORDER'],
     rows: jobs.map(({ id, ageMs, scope, key, kind, state, reason }) => {
       // A role without access to the data gets no reason either.
       const runsAgain = reason === null && state !== 'half-done' ? 'not if it is erased' : RUNS_AGAIN[state]
-      return [id, 'refused', age(ageMs), scope, key ?? '-', kind, runsAgain, reason ?? '-']
+      return [id, 'refused', age(ageMs), scope, key ?? '-', kind, runsAgain, reason ?? '-', labelOf(money, id) || null]
     }),
     next: [inFull(refusedStep()), ...(jobs.length > 1 ? [MANY] : []), ...(isCut ? [more] : [])],
   })

@@ -4,14 +4,16 @@
  * @module
  */
 
+import type { OrderMoney } from '../../../src/admin/order-money.ts'
 import type { Hit, HitCall, Hits } from '../../../src/admin/search/query.ts'
 import { command, flattened, type NextStep, paragraphs, tableText } from '../table.ts'
 
 const instant = (ms: number | undefined) => (ms === undefined ? undefined : new Date(ms).toISOString())
 
+const ORDERS_TOLD = 3
 const CALL_COLUMNS = ['CALL', 'REFERENCE', 'AMOUNT', 'NOTE']
 
-export function hitsText({ hits, summary, unsearched, after }: Hits): string {
+export function hitsText({ hits, summary, unsearched, after }: Hits, withMoney = true): string {
   const more: NextStep[] = after === undefined ? [] : [[`There are more. For the next page, add --after ${after}`]]
   const table = tableText({
     title: summary,
@@ -29,7 +31,19 @@ export function hitsText({ hits, summary, unsearched, after }: Hits): string {
     ),
     next: [['To see one of them', command('show ID')], ...more],
   })
-  return paragraphs([table || summary, unsearched.join('\n')])
+  const orders = new Set(hits.flatMap(({ money = [] }) => money))
+  // A customer's list has marks in its rows.
+  const told = [...orders].filter(({ isRepeated }) => isRepeated || orders.size <= ORDERS_TOLD)
+  return paragraphs([moneyText(withMoney ? told : []), table || summary, unsearched.join('\n')])
+}
+
+export function moneyText(money: readonly OrderMoney[] = []): string {
+  return money
+    .map(
+      ({ tenant, summary }) =>
+        `Money      ${flattened(money.length > 1 && tenant ? `${tenant}: ${summary}` : summary)}`,
+    )
+    .join('\n')
 }
 
 export function callsText(calls: readonly HitCall[]): string {
@@ -39,8 +53,9 @@ export function callsText(calls: readonly HitCall[]): string {
 
 function cellsOf(call: HitCall | undefined): (string | undefined)[] {
   if (call === undefined) return CALL_COLUMNS.map(() => undefined)
-  const { effect, state, reference, amount, currency, isRepeated } = call
-  return [`${effect} ${state}`, reference, amount && `${amount} ${currency}`, isRepeated ? 'more than once' : undefined]
+  const { effect, state, reference, amount, currency, result, isRepeated } = call
+  const note = isRepeated ? 'more than once' : result === 'applied' && state !== 'done' ? 'took effect' : undefined
+  return [`${effect} ${state}`, reference, amount && `${amount} ${currency}`, note]
 }
 
 export function messageText({ id, name, state }: Hit): string {

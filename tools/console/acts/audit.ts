@@ -4,25 +4,43 @@
  * @module
  */
 
+import type { LiveAdmin } from '../../../src/admin/admin-type.ts'
 import type { AuditedAct } from '../../../src/admin/audit/audit.ts'
 import { UUID } from '../../../src/admin/reference.ts'
 import type { TimelineReference } from '../../../src/admin/timeline/timeline.ts'
 import { UNDO_MS } from '../../../src/contracts/store/admin/repair.ts'
 import type { Read } from '../handler-types.ts'
-import type { Act } from '../protocol.ts'
-import { standing, undoOf } from './undoing.ts'
-
-const PAGE_ROWS = 50
+import type { Act, AuditRow } from '../protocol.ts'
+import { readAuditRows } from './audit-rows.ts'
+import { canUndo } from './send.ts'
+import { earlierAct, standing, undoOf } from './undoing.ts'
 
 export const audit: Read<'audit'> = async (admin, given) => {
-  const page = await admin.audit({ ...given, limit: PAGE_ROWS })
-  const undoable = new Set(standing(page).filter(({ atMs }) => atMs > Date.now() - UNDO_MS))
-  const entries = page.map((entry, at) => {
-    const about = aboutOf(entry, page)
-    const undo = undoable.has(entry) ? undoIn(entry, page.slice(at + 1)) : undefined
-    return { ...entry, ...(about && { about }), ...(undo && { undo }) }
-  })
-  return { entries, after: page.length < PAGE_ROWS ? undefined : page.at(-1)?.id }
+  const { rows, read, after } = await readAuditRows(admin, given)
+  const recent = standing(read).filter(({ atMs }) => atMs > Date.now() - UNDO_MS)
+  const undoable = new Set(recent.map(({ id, subject }) => id + subject))
+  // On the first page without a filter, `standing` has seen all newer acts.
+  const hasAllNewer = (given.after ?? given.actor ?? given.toMs) === undefined
+  const entries: AuditRow[] = []
+  for (const row of rows) {
+    const about = row.bulk === undefined ? aboutOf(row, read) : undefined
+    const mayUndo = row.bulk === undefined && undoable.has(row.id + row.subject)
+    const undo = mayUndo ? await workingUndo(admin, row, hasAllNewer) : undefined
+    entries.push({ ...row, ...(about && { about }), ...(undo && { undo }) })
+  }
+  return { entries, after }
+}
+
+/** An undo takes back the newest such act on its subject, so an older entry must not offer it. */
+async function workingUndo(admin: LiveAdmin, entry: AuditedAct, hasAllNewer: boolean): Promise<Act | undefined> {
+  const undo = undoIn(entry)
+  if (undo?.act === 'accountForRows') {
+    const [newest] = await admin.audit({ act: entry.act, subject: entry.subject, limit: 1 })
+    return newest?.id === entry.id ? undo : undefined
+  }
+  if (undo?.act !== 'undo' || !(await canUndo(admin, undo.of))) return undefined
+  const newestMs = hasAllNewer ? undefined : (await earlierAct(admin, undo))?.atMs
+  return newestMs === undefined || Math.abs(newestMs - entry.atMs) < 1 ? undo : undefined
 }
 
 function aboutOf({ act, subject, messageId }: AuditedAct, page: readonly AuditedAct[]): TimelineReference | undefined {
@@ -38,13 +56,10 @@ function aboutOf({ act, subject, messageId }: AuditedAct, page: readonly Audited
   return known === undefined ? undefined : { messageId: known }
 }
 
-function undoIn({ act, subject, entryId, providerKey }: AuditedAct, older: readonly AuditedAct[]): Act | undefined {
+function undoIn({ act, subject, entryId, providerKey }: AuditedAct): Act | undefined {
   const [id = ''] = subject.split('/')
   const effect = subject.slice(id.length + 1)
-  if (act === 'effect.accountRows') {
-    const rows = older.find((other) => other.act === act && other.subject === subject)?.rows
-    return rows === undefined ? undefined : { act: 'accountForRows', id, effect, rows }
-  }
+  if (act === 'effect.accountRows') return { act: 'accountForRows', id, effect, rows: null }
   const acts: Record<string, Act | false> = {
     'operation.resolve': { act: 'resolve', id },
     'operation.redrive': { act: 'redrive', id },

@@ -93,9 +93,10 @@ async function accountForAll(
   }
   const filter = effect === undefined ? { refused: kind, only } : { effect, only }
   const report = await admin.accountForAll(filter, options)
+  const money = await admin.money(report.sample.map(({ id }) => id))
   const sample = report.sample.map((call) => {
     const { providerKey: id, cause = 'extra', ageMs } = call
-    return { id, name: orderText(call), cause, lastError: null, sinceMs: Date.now() - ageMs }
+    return { id, name: orderText(call, money), cause, lastError: null, sinceMs: Date.now() - ageMs }
   })
   const counted = {
     ...given,

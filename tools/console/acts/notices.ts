@@ -48,12 +48,26 @@ export function withPageVerbs(advice: string): string {
     .replaceAll(/(?<=by hand and |[Tt]hen )close(?= it| one call| the operation)/g, 'account for')
 }
 
+const FLAG = /[ `]--[a-z]/
+
+/** Advice without the flags of the command, for which the page has buttons and fields. */
+export function adviceInPageWords(advice: string): string {
+  return withPageVerbs(advice)
+    .replace(/ To (retry one at once|end it now)\./, '')
+    .replace('--not-applied', '"Not applied"')
+    .replaceAll('`show --data`', '"Read data" on its timeline')
+    .replaceAll('`jobs --kind`', 'the page Jobs')
+    .split(/(?<=[.?]) (?=[A-Z`])/)
+    .filter((sentence) => !FLAG.test(sentence))
+    .join(' ')
+}
+
 /** A sentence that still names a command or a flag after the replacements is left out. */
 export function inPageWords(notice: string): string[] {
   return notice.split('\n').flatMap((line) => {
     const kept = REPLACEMENTS.reduce((words, [from, to]) => words.replace(from, to), withPageVerbs(line))
       .split(/(?<=[.?]) (?=[A-Z`])/)
-      .filter((sentence) => !sentence.includes(CLI) && !/ --[a-z]/.test(sentence))
+      .filter((sentence) => !sentence.includes(CLI) && !FLAG.test(sentence))
       .join(' ')
     return kept === '' ? [] : kept.replace(/^./, (first) => first.toUpperCase()).replace(/[^.?]$/, '$&.')
   })

@@ -38,8 +38,12 @@ const ACTS: Readonly<Record<Act['act'], Shape>> = {
   discardMessage: MESSAGE,
   account: { providerKey: text },
   accountForJob: { id: text },
-  accountForRows: { id: text, effect: text, rows: (rows) => Number.isSafeInteger(rows) && Number(rows) >= 0 },
-  pause: { ...PAUSABLE, minutes: optional((minutes) => text(minutes) && /^[1-9]\d{0,4}$/.test(String(minutes))) },
+  accountForRows: {
+    id: text,
+    effect: text,
+    rows: (rows) => rows === null || (Number.isSafeInteger(rows) && Number(rows) >= 0),
+  },
+  pause: { ...PAUSABLE, minutes: optional(text) },
   resume: PAUSABLE,
   undo: { of: isUndoReference },
 }
@@ -54,6 +58,8 @@ export function checkShape(where: string, given: object, shape: Shape): void {
 export function checkAct(act: Act): void {
   if (!text(act.act) || !Object.hasOwn(ACTS, act.act)) throw new Refusal('invalid', 'There is no such act.')
   checkShape(act.act, act, { act: text, ...ACTS[act.act] })
+  if (act.act === 'pause' && !/^[1-9]\d{0,4}$/.test(act.minutes ?? '1'))
+    throw new Refusal('invalid', 'Enter whole minutes from 1 to 99999, such as 30, or leave the field empty.')
 }
 
 export function checkReason(reason: string): void {

@@ -19,10 +19,20 @@ const PAGE_ITEMS = 25
 export function stateReads(): { readonly [One in Name]: Read<One> } {
   return {
     attention,
-    unaccounted: async (admin) => (await admin.unaccounted()).map((call) => ({ ...call, order: orderText(call) })),
+    async unaccounted(admin) {
+      const calls = await admin.unaccounted()
+      const all = await admin.money(calls.map(({ id }) => id))
+      return calls.map((call) => {
+        const money = all.filter(({ operations }) => operations.includes(call.id))
+        return { ...call, money, order: orderText(call, money) }
+      })
+    },
     search: searchUnquoted,
     causes,
-    items: (admin, { filter, after }) => admin.matching(filter, { after, limit: PAGE_ITEMS }),
+    async items(admin, { filter, after }) {
+      const page = await admin.matching(filter, { after, limit: PAGE_ITEMS })
+      return { ...page, money: filter.of === 'operations' ? await admin.money(page.items.map(({ id }) => id)) : [] }
+    },
     jobs: (admin, filter) => admin.jobs({ ...filter, limit: PAGE_ITEMS }),
     system: systemRead(),
   }

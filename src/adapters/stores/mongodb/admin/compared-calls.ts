@@ -52,7 +52,8 @@ export function mongoCalls(database: MongoDatabase): CallStore {
         // Gives the operation a new version.
         await records.updateIn(session, id, {})
         const detail = JSON.stringify({ rows })
-        await audit(database, session, [{ act: 'effect.accountRows', subject: call._id, actor, reason, detail }])
+        const act = rows === null ? 'effect.accountRows.undo' : 'effect.accountRows'
+        await audit(database, session, [{ act, subject: call._id, actor, reason, detail }])
         return 'accounted'
       }),
   }

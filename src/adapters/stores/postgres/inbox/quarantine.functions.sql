@@ -40,7 +40,7 @@ begin
         insert into :schema.audit (actor, act, subject, reason, detail)
         values (p_actor, 'inbox.redrive', v_row.consumer || '/' || v_row.mark_id, p_reason,
           pg_catalog.jsonb_build_object('quarantine', given, 'was', v_row.reason, 'attempts', v_row.attempts,
-            'override', p_override)::text);
+            'override', p_override, 'messageId', v_row.message_id)::text);
         result := 'redriven';
       else
         result := 'waiting';

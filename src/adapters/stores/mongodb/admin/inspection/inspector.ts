@@ -63,7 +63,7 @@ export function mongoInspector(database: MongoDatabase): Inspector {
 }
 
 function auditLog(database: MongoDatabase, question: AuditQuestion): Promise<readonly AuditRow[]> {
-  const { fromMs, toMs, actor, act, subject, after, limit } = question
+  const { fromMs, toMs, actor, act, subject, detail: pattern, after, limit } = question
   const [lastMs = toMs, position = 0] = after?.split('-').map(Number) ?? []
   const at = new Date(Math.min(lastMs, toMs))
   const filter = {
@@ -71,6 +71,7 @@ function auditLog(database: MongoDatabase, question: AuditQuestion): Promise<rea
     $nor: [{ at, position: { $gte: lastMs < toMs ? position : 0 } }],
     ...(actor !== undefined && { actor }),
     ...(act !== undefined && { act: { $regex: `(^|[.])${act.replaceAll('.', '[.]')}([.]|$)` } }),
+    ...(pattern !== undefined && { detail: { $regex: pattern } }),
     // `0` is the character after `/`.
     ...(subject !== undefined && { $or: [{ subject }, { subject: { $gt: `${subject}/`, $lt: `${subject}0` } }] }),
   }

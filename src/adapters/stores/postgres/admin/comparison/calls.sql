@@ -79,7 +79,8 @@ with changed as (
   returning 1
 ), audited as (
   insert into :schema.audit (actor, act, subject, reason, detail)
-  select :actor::text, 'effect.accountRows', :id::uuid || '/' || :effect::text, :reason::text,
+  select :actor::text, 'effect.accountRows' || case when :rows::smallint is null then '.undo' else '' end,
+    :id::uuid || '/' || :effect::text, :reason::text,
     pg_catalog.json_build_object('rows', :rows::smallint)::text
   from changed
 )

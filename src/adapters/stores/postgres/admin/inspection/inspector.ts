@@ -77,8 +77,8 @@ export function inspector<C extends PgClient>(connections: Connections<C>, setti
         oldestMs: number(row['oldest_ms']) ?? null,
       }))
     },
-    async auditLog({ actor = null, act = null, subject = null, after = LAST_SEQ, ...question }) {
-      const values = { ...question, actor, act, subject, after: after.replace(/-.*/, '') }
+    async auditLog({ actor = null, act = null, subject = null, detail = null, after = LAST_SEQ, ...question }) {
+      const values = { ...question, actor, act, subject, detail, after: after.replace(/-.*/, '') }
       const statement = auditSql.statements(settings.schema).auditLog(values)
       const { rows } = await withDataIfAllowed(statement, (one) => runner.ask(one, 'reading the audit log'))
       return rows.map((row) => ({ ...toAuditEntry(row), id: String(row['id']), detail: text(row['detail']) ?? null }))

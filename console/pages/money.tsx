@@ -1,0 +1,66 @@
+/**
+ * Money: the server's answer about each order, for the top of a page and for rows.
+ *
+ * @module
+ */
+
+import type { MoneyCall, OrderMoney } from '../../src/admin/order-money.ts'
+import { linkToStory } from '../data/place.ts'
+import { counted, visible } from '../parts/format.ts'
+import { Badge, Name, Notice, type Tone } from '../parts/layout.tsx'
+import { Time } from '../parts/time.tsx'
+
+const ORDERS_MAX = 3
+const CALLS_MAX = 10
+const RESULTS: Readonly<Record<MoneyCall['result'], string>> = {
+  applied: 'took effect',
+  open: 'not paid yet',
+  'in-doubt': 'in doubt',
+  none: 'no effect',
+}
+
+export function Money({ money }: { readonly money: readonly OrderMoney[] }) {
+  const orders = money.toSorted((one, other) => Number(other.isRepeated) - Number(one.isRepeated))
+  return (
+    <>
+      {orders.slice(0, ORDERS_MAX).map((order) => (
+        <section key={`${order.reference} ${order.operations[0]}`} aria-label="Money">
+          <Notice tone={toneOf(order)}>
+            <strong>
+              {visible(orders.length > 1 && order.tenant ? `${order.tenant}: ${order.summary}` : order.summary)}
+            </strong>
+            {order.calls.slice(-CALLS_MAX).map((call) => (
+              <Call {...call} />
+            ))}
+            {order.calls.length > CALLS_MAX && <p>And {counted(order.calls.length - CALLS_MAX, 'earlier call')}.</p>}
+          </Notice>
+        </section>
+      ))}
+      {orders.length > ORDERS_MAX && <p class="muted">And {counted(orders.length - ORDERS_MAX, 'more order')}.</p>}
+    </>
+  )
+}
+
+function toneOf({ isRepeated, calls }: OrderMoney): Tone {
+  if (isRepeated) return 'bad'
+  return calls.some(({ result, extra }) => result === 'in-doubt' || extra === 'listed') ? 'warn' : 'plain'
+}
+
+function Call({ operation, effect, atMs, amount, currency, providerId, result }: MoneyCall) {
+  return (
+    <p>
+      <a href={linkToStory({ id: operation })}>{visible(effect)}</a> {amount && `${amount}\u00a0${currency} · `}
+      {RESULTS[result]} · <Time atMs={atMs} /> {providerId && <Name text={providerId} />}
+    </p>
+  )
+}
+
+/** The order of one operation, for its row. */
+export function OrderOf({ money, id }: { readonly money: readonly OrderMoney[]; readonly id: string }) {
+  const own = money.filter(({ operations }) => operations.includes(id))
+  return own.slice(0, ORDERS_MAX).map(({ label, isRepeated }) => (
+    <p>
+      {visible(label)} {isRepeated && <Badge tone="bad">more than once</Badge>}
+    </p>
+  ))
+}

@@ -1,0 +1,151 @@
+/**
+ * Order money: what happened to the money of one order, and that in words. Pure.
+ *
+ * @module
+ */
+
+import type { OperationRow } from '../contracts/store/admin/finder.ts'
+import type { Direction } from '../domain/payment/direction.ts'
+
+/** A call whose `facts` have an amount or a direction. */
+export interface MoneyCall {
+  /** The id of its operation. */
+  readonly operation: string
+  readonly effect: string
+  /** Of the last attempt. */
+  readonly atMs: number
+  readonly direction?: Direction | undefined
+  /** A decimal, such as `12.50`. */
+  readonly amount?: string | undefined
+  readonly currency?: string | undefined
+  /** The id in its result. */
+  readonly providerId?: string | undefined
+  /** Of a refund: the `providerId` of its payment, if its job or its reference tells that. */
+  readonly paymentId?: string | undefined
+  /** `open`: the provider has answered with a payment that was not paid yet. `none`: it has moved no money. */
+  readonly result: 'applied' | 'open' | 'in-doubt' | 'none'
+  /** Set if it is not the recorded result of its step: a proof or a statement has shown it. */
+  readonly extra?: 'listed' | 'accounted' | undefined
+  /** It is a payment that took effect, and so did another one of this effect. */
+  readonly isRepeated: boolean
+}
+
+/** The money of one `facts.reference` within its tenant, or of an operation whose calls have none. */
+export interface OrderMoney {
+  readonly reference?: string | undefined
+  /** The first part of its operations' scopes. Absent for jobs without a tenant. */
+  readonly tenant?: string | undefined
+  /** The ids of the operations with a call for it, and of `paymentJobs`. */
+  readonly operations: readonly string[]
+  /** The jobs whose key is the id of one of its payments, such as a refund job that has not called yet. */
+  readonly paymentJobs: readonly Pick<OperationRow, 'id' | 'kind' | 'state'>[]
+  /** Its payments and refunds, oldest first. */
+  readonly calls: readonly MoneyCall[]
+  /** It was paid more than once. A refund does not change that. */
+  readonly isRepeated: boolean
+  /** The reference and the amounts, such as `order-7, 12.50 EUR`. Escape it before it is shown, like `summary`. */
+  readonly label: string
+  /** Sentences for people. Empty if it has no `calls`. */
+  readonly summary: string
+}
+
+type Unjudged = Omit<MoneyCall, 'isRepeated'>
+
+const AMOUNTS_MAX = 5
+
+export function isRefund({ direction }: Pick<MoneyCall, 'direction'>): boolean {
+  return direction === 'refund' || direction === 'reversal'
+}
+
+export function orderMoney(
+  order: Pick<OrderMoney, 'reference' | 'tenant' | 'operations' | 'paymentJobs'>,
+  given: readonly Unjudged[],
+): OrderMoney {
+  const paid = Map.groupBy(
+    given.filter((call) => !isRefund(call) && call.result === 'applied'),
+    ({ effect, direction }) => `${direction === 'out'} ${effect}`,
+  )
+  const repeated = new Set([...paid.values()].filter(({ length }) => length > 1).flat())
+  const calls = given.map((call) => ({ ...call, isRepeated: repeated.has(call) })).sort((a, b) => a.atMs - b.atMs)
+  const payments = calls.filter((call) => !isRefund(call))
+  const amounts = [...new Set(amountsOf(payments.length > 0 ? payments : calls))].slice(0, AMOUNTS_MAX)
+  const label = [order.reference, ...amounts].filter(Boolean).join(', ')
+  return { ...order, calls, isRepeated: repeated.size > 0, label, summary: summaryOf({ ...order, calls }) }
+}
+
+/** For a person who may not see the data of users. */
+export function withoutAmounts({ tenant, operations, paymentJobs, calls }: OrderMoney): OrderMoney {
+  const bare = calls.map((call) => ({
+    ...call,
+    amount: undefined,
+    currency: undefined,
+    providerId: undefined,
+    paymentId: undefined,
+  }))
+  return orderMoney({ tenant, operations, paymentJobs }, bare)
+}
+
+/** The labels of the orders of one operation, for its row in a list. */
+export function labelOf(money: readonly OrderMoney[], id: string): string {
+  const own = money.filter(({ operations }) => operations.includes(id))
+  return own.map(({ label, isRepeated }) => (isRepeated ? `${label}, paid more than once` : label)).join('; ')
+}
+
+function summaryOf({ reference, paymentJobs, calls }: Pick<OrderMoney, 'reference' | 'paymentJobs' | 'calls'>): string {
+  const name = reference ?? 'The order'
+  const payments = calls.filter((call) => !isRefund(call))
+  const [charges, payouts] = [false, true].map((isOut) => payments.filter((one) => (one.direction === 'out') === isOut))
+  const refunds = calls.filter(isRefund)
+  const paid = having(payments, 'applied').length
+  const refunded = new Set(having(refunds, 'applied').flatMap(({ paymentId }) => paymentId ?? []))
+  const waiting = paymentJobs.filter(
+    ({ id, state }) =>
+      state !== 'succeeded' && state !== 'rejected' && !refunds.some(({ operation }) => operation === id),
+  )
+  const hasRefund = refunds.some(({ result }) => result !== 'none')
+  return [
+    paymentText(name, 'charged', charges ?? []),
+    paymentText(name, 'paid out', payouts ?? []),
+    counted(having(payments, 'in-doubt'), 'payment', 'may have taken effect'),
+    counted(having(payments, 'open'), 'payment', 'had not been paid when the provider answered'),
+    counted(having(refunds, 'applied'), 'refund', 'took effect'),
+    paid > 1 && refunded.size > 0 && `Money went back for ${[...refunded].join(', ')}.`,
+    counted(having(refunds, 'in-doubt', 'open'), 'refund', 'may have taken effect'),
+    counted(having(refunds, 'none'), 'refund', 'had no effect'),
+    ...waiting.map(({ kind }) => `The job ${kind} has not finished for a payment, and may still refund it.`),
+    paid > 0 && !hasRefund && waiting.length === 0 && 'No refund was found.',
+    calls.some(({ extra }) => extra === 'listed') && 'The recorded result lacks a call, which waits for a person.',
+    calls.some(({ extra }) => extra === 'accounted') && 'A person has accounted for a call that the result lacks.',
+  ]
+    .filter(Boolean)
+    .join(' ')
+}
+
+function paymentText(name: string, verb: string, payments: readonly MoneyCall[]): string {
+  if (payments.length === 0) return ''
+  const applied = having(payments, 'applied')
+  if (applied.length === 0)
+    return `${name} ${payments.every(({ result }) => result === 'none') ? 'was not' : 'may have been'} ${verb}.`
+  const count = ['once', 'twice'][applied.length - 1] ?? `${applied.length} times`
+  const hasParts = applied.length > 1 && !applied.some(({ isRepeated }) => isRepeated)
+  return `${name} was ${verb} ${hasParts ? `in ${applied.length} parts` : count}${amountsText(applied)}.`
+}
+
+function counted(calls: readonly MoneyCall[], noun: string, fate: string): string {
+  if (calls.length === 0) return ''
+  return `${calls.length === 1 ? `One ${noun}` : `${calls.length} ${noun}s`} ${fate}${amountsText(calls)}.`
+}
+
+function having(calls: readonly MoneyCall[], ...results: readonly MoneyCall['result'][]): MoneyCall[] {
+  return calls.filter(({ result }) => results.includes(result))
+}
+
+function amountsText(calls: readonly MoneyCall[]): string {
+  const amounts = amountsOf(calls)
+  const shown = amounts.length > AMOUNTS_MAX ? [...amounts.slice(0, AMOUNTS_MAX), 'others'] : amounts
+  return shown.length === 0 ? '' : `: ${new Intl.ListFormat('en-GB').format(shown)}`
+}
+
+function amountsOf(calls: readonly MoneyCall[]): string[] {
+  return calls.flatMap(({ amount, currency }) => (amount === undefined ? [] : `${amount} ${currency}`))
+}

@@ -1,0 +1,88 @@
+/**
+ * Results: what became of an operation's calls with money. The state of a step does not tell: a refused call may have a later proof.
+ *
+ * @module
+ */
+
+import type { CallRow } from '../../../contracts/store/admin/call-finder.ts'
+import { LOOKS_PROVEN, type StepRecord } from '../../../contracts/store/job/job-store.ts'
+import type { Store } from '../../../contracts/store/store.ts'
+import { perform } from '../../../domain/act/perform.ts'
+import type { StoredFacts } from '../../../domain/payment/facts.ts'
+import { paymentStateOf } from '../../../domain/payment/state.ts'
+import { endedWithoutAnswer, isInDoubt, isRefusedResult } from '../../../domain/stored/call-doubt.ts'
+import { providerIdIn } from '../../../domain/stored/call-hashes.ts'
+import { audit } from '../../audit/audit.ts'
+import { decimalOf } from '../../minor-unit-conversion.ts'
+import type { MoneyCall } from '../../order-money.ts'
+import type { CallSearch } from '../calls.ts'
+import { ifAllowed } from '../shared-state.ts'
+
+export type Call = CallRow & StoredFacts
+export type Result = Omit<MoneyCall, 'isRepeated'>
+
+/** Each call has one result, and one more for each extra call of its step. @param calls - Of the operation `id`. */
+export async function resultsOf(
+  store: Store<unknown>,
+  search: CallSearch,
+  id: string,
+  calls: readonly Call[],
+): Promise<Map<Call, Result[]>> {
+  const { jobs } = store
+  const query = { doing: 'reading listed calls', id, withListed: true }
+  const readListed = () => perform(jobs, query, ({ listed }) => ({ answer: listed }), { dryRun: true })
+  const steps = await ifAllowed(search.unsearched, 'the results of calls', () => jobs.steps(id, { mayBeStale: true }))
+  const listed = await ifAllowed(search.unsearched, 'unaccounted calls', readListed)
+  const accepted = await ifAllowed(search.unsearched, 'accepted differences', () => acceptedRows(store, id))
+  const byName = new Map(steps?.map((step) => [step.name, step]))
+  // An entry in doubt that a person has closed may have been denied.
+  const extras = (typeof listed === 'object' ? listed : []).filter(
+    ({ cause, applied, accountedAtMs }) => cause === null && (applied || accountedAtMs === null),
+  )
+  return new Map(
+    calls.map((call) => {
+      const recorded = recordedOf(search, call, byName.get(call.effect))
+      const more = extras
+        .filter(({ effect }) => effect === call.effect)
+        .map(
+          ({ applied, accountedAtMs }): Result => ({
+            ...recorded,
+            providerId: undefined,
+            result: applied ? 'applied' : 'in-doubt',
+            extra: accountedAtMs === null ? 'listed' : 'accounted',
+          }),
+        )
+      // A proof for the step's own key corrects its result.
+      const isCorrected = extras.some(
+        ({ effect, providerKey }) => effect === call.effect && providerKey === call.providerKey,
+      )
+      const known = isCorrected && recorded.result !== 'applied' ? more : [recorded, ...more]
+      const further = (accepted?.get(call.effect) ?? 0) - known.filter(({ result }) => result !== 'none').length
+      const row: Result = { ...recorded, providerId: undefined, result: 'applied', extra: 'accounted' }
+      return [call, [...known, ...Array.from({ length: Math.max(0, further) }, () => row)]]
+    }),
+  )
+}
+
+/** By effect, how many rows of a provider's statement a person has accepted for the call. */
+async function acceptedRows(store: Store<unknown>, id: string): Promise<Map<string, number | undefined>> {
+  if ((await store.inspector?.())?.auditLog === undefined) return new Map()
+  const acts = await audit(store, { act: 'effect.accountRows', subject: id })
+  return new Map(acts.toReversed().map(({ subject, rows }) => [subject.slice(id.length + 1), rows]))
+}
+
+function recordedOf(search: CallSearch, call: Call, step: StepRecord | undefined): Result {
+  const { operation, effect, atMs, direction, amount, currency } = call
+  const decimal = amount === undefined ? undefined : decimalOf(Math.abs(amount), currency ?? '')
+  const facts = { operation, effect, atMs, direction, amount: decimal, currency }
+  const { state } = step ?? call
+  if (state !== 'done') {
+    const looks = step?.effect?.looks
+    const mayBeApplied = step && endedWithoutAnswer(step) ? looks !== LOOKS_PROVEN : isInDoubt(state, looks)
+    return { ...facts, result: mayBeApplied ? 'in-doubt' : 'none' }
+  }
+  if (isRefusedResult(step?.effect)) return { ...facts, result: 'none' }
+  const text = search.opened('result', { ...call, text: step?.result ?? 'null' })?.text ?? 'null'
+  const isUnpaid = paymentStateOf(JSON.parse(text))?.isUnpaid === true
+  return { ...facts, providerId: providerIdIn(text), result: isUnpaid ? 'open' : 'applied' }
+}

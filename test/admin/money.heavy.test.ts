@@ -1,0 +1,137 @@
+/** "Was I charged twice?" has one answer, on each store and from each side of an order. */
+import { randomUUID } from 'node:crypto'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import type { Store } from '../../src/contracts/store/store.ts'
+import { identify } from '../../src/domain/operation/identity.ts'
+import { type CallFacts, createOnce, type EncryptionKeys, found, type LiveOp } from '../../src/index.ts'
+import type { StoreHarness } from '../../tools/conformance/store/harness.ts'
+import { actReads } from '../../tools/console/acts/index.ts'
+import { FOR_VIEWERS } from '../../tools/console/for-viewers.ts'
+import { stateReads } from '../../tools/console/reads/index.ts'
+import { memoryHarness } from '../support/harnesses/memory.ts'
+import { sharedMongo } from '../support/mongodb.ts'
+import { keyOf } from '../support/scenes/card.ts'
+import { ANN } from './orders.ts'
+import { pay } from './search/orders.ts'
+import { searchedStores } from './search/stores.ts'
+
+const MODES = [
+  ['plain', undefined],
+  ['encrypted', { current: 'a', keys: { a: keyOf(1) } }],
+] as const
+const TWICE = 'order-1 was charged twice: 12.50 EUR and 12.50 EUR. No refund was found.'
+
+function call(op: LiveOp<unknown>, name: string, facts: Partial<CallFacts>, result: unknown = { id: randomUUID() }) {
+  const all = { amount: 1250, currency: 'EUR', reference: 'order-1', direction: 'in', ...facts } as CallFacts
+  return op.effect(name, { request: null, delivery: 'at-most-once', facts: all, call: () => result })
+}
+
+describe.each([...searchedStores(sharedMongo), ['memory', memoryHarness] as [string, StoreHarness]])(
+  'on %s',
+  (name, harness) => {
+    async function open(encryption?: EncryptionKeys) {
+      const opened = await harness.open()
+      const store: Store<unknown> = opened.store
+      const once = createOnce({ store, quiet: true, purge: false, encryption })
+      onTestFinished(() => once.close().then(() => opened.close()))
+      async function run(handler: (op: LiveOp<unknown>) => Promise<unknown>) {
+        const key = randomUUID()
+        await once.run({ scope: 'acme', key, payload: null }, async (op) => void (await handler(op))).catch(() => {})
+        return identify('acme', key).id
+      }
+      const summaries = async (id: string) => (await once.admin.money([id])).map(({ summary }) => summary)
+      return { once, admin: once.admin, run, summaries }
+    }
+
+    test.for(MODES)('search and timeline name the second charge, and no other tenant: %s', async ([, keys]) => {
+      const { once, admin, summaries } = await open(keys)
+      const first = await pay(once, 'order-1', { id: 'ch_1' })
+      const other = await pay(once, 'order-1', { id: 'ch_2' }, 'globex')
+      expect(await summaries(first)).toEqual(['order-1 was charged once: 12.50 EUR. No refund was found.'])
+      const second = await pay(once, 'order-1', { id: 'ch_3' })
+
+      const story = await actReads.story(admin, { id: second })
+      const hits = await stateReads().search(admin, { text: 'ACME Order-1' })
+      expect([story, ...hits.hits].map(({ money }) => money?.map(({ summary }) => summary))).toEqual(
+        Array(3).fill([TWICE]),
+      )
+      expect(story.money[0]?.calls.map(({ providerId }) => providerId).sort()).toEqual(['ch_1', 'ch_3'])
+      expect((await admin.money([other]))[0]?.isRepeated).toBe(false)
+      const seen = JSON.stringify([FOR_VIEWERS.story(story), FOR_VIEWERS.search(hits)])
+      expect(seen).toContain('The order was charged twice.')
+      expect(seen).not.toMatch(/12\.50|EUR|order-1|ch_\d/)
+      await admin.erase({ scope: 'acme' }, ANN)
+      expect(await summaries(first)).toEqual([])
+    })
+
+    test('a deposit with its rest, two refunds and an unpaid attempt are no repeat', async () => {
+      const { admin, run, summaries } = await open()
+      await run((op) => call(op, 'deposit', { amount: 200 }))
+      await run((op) => call(op, 'charge', {}, { id: 'pi_1', object: 'payment_intent', status: 'requires_action' }))
+      const id = await run((op) => call(op, 'charge', {}))
+      for (const amount of [100, 100]) await run((op) => call(op, 'refund', { amount, direction: 'refund' }))
+      expect(await summaries(id)).toEqual([
+        'order-1 was charged in 2 parts: 2.00 EUR and 12.50 EUR. One payment had not been paid when the provider answered: 12.50 EUR. 2 refunds took effect: 1.00 EUR and 1.00 EUR.',
+      ])
+      expect((await admin.find('order-1')).hits.flatMap(({ calls = [] }) => calls).some((one) => one.isRepeated)).toBe(
+        false,
+      )
+    })
+
+    test('a refused charge that took effect counts once, also after a person has accounted for it', async () => {
+      const { admin, run, summaries } = await open()
+      const id = await run((op) => call(op, 'charge', {}, new Response(null, { status: 402 })))
+      expect(await summaries(id)).toEqual(['order-1 was not charged.'])
+      const providerKey = (await admin.show({ id }))?.steps[0]?.providerKey ?? ''
+      await admin.resolve({ providerKey }, found({ id: 'ch_1' }), ANN)
+      expect(await summaries(id)).toEqual([
+        expect.stringMatching(/^order-1 was charged once: 12.50 EUR.*waits for a person/),
+      ])
+      expect((await admin.find('order-1')).hits[0]?.calls).toMatchObject([{ state: 'refused', result: 'applied' }])
+      expect(await stateReads().unaccounted(admin, {})).toMatchObject([{ order: 'order-1, 12.50 EUR' }])
+
+      await admin.accountFor({ providerKey }, ANN)
+      await admin.undo({ account: { providerKey } }, ANN)
+      await admin.accountFor({ providerKey }, ANN)
+      expect(await summaries(id)).toEqual([expect.stringMatching(/^order-1 was charged once.*has accounted/)])
+      const acts = (await admin.timeline({ id })).entries.flatMap(
+        ({ text }) => /accounted for|took back/.exec(text) ?? [],
+      )
+      expect(acts).toEqual(['accounted for', 'took back', 'accounted for'])
+    })
+
+    test.skipIf(name === 'memory')("a statement's second row counts until its accounting is undone", async () => {
+      const { once, admin, summaries } = await open()
+      const id = await pay(once, 'order-1', { id: 'ch_1' })
+      await admin.accountForRows({ id, effect: 'charge', rows: 2 }, ANN)
+      expect(await summaries(id)).toEqual([expect.stringMatching(/^order-1 was charged twice.*has accounted/)])
+      await admin.accountForRows({ id, effect: 'charge', rows: null }, ANN)
+      expect(await summaries(id)).toEqual(['order-1 was charged once: 12.50 EUR. No refund was found.'])
+    })
+
+    // That store cannot list the kinds of its jobs.
+    test.skipIf(name === 'memory').for(MODES)(
+      'a later refund job is on the timeline of its payment: %s',
+      async ([, keys]) => {
+        const { once, admin, summaries } = await open(keys)
+        const id = await pay(once, 'order-1', { id: 'ch_1' })
+        await pay(once, 'order-2', { id: 'ch_2' })
+        const refund = once.defineRefund('charge.refund', {
+          handler: (op, payment) => call(op, 'refund', { reference: `refund-${payment.id}`, direction: 'refund' }),
+        })
+        await Promise.all([refund.add({ id: 'ch_1' }), refund.add({ id: 'ch_2' })])
+        const jobsIn = async () =>
+          (await admin.timeline({ id })).entries.filter(({ part, event }) => part === 'job' && event === 'started')
+        expect(await jobsIn()).toMatchObject([{ name: 'charge.refund' }])
+        expect(await summaries(id)).toEqual([expect.stringContaining('charge.refund has not finished')])
+        const worker = once.worker({ kinds: [refund] })
+        await worker.start()
+        await worker.drain()
+        expect(await summaries(id)).toEqual(['order-1 was charged once: 12.50 EUR. One refund took effect: 12.50 EUR.'])
+        expect(await jobsIn()).toHaveLength(1)
+        await pay(once, 'order-1', { id: 'ch_3' })
+        expect(await summaries(id)).toEqual([expect.stringMatching(/charged twice.*Money went back for ch_1\.$/)])
+      },
+    )
+  },
+)
