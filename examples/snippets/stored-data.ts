@@ -51,10 +51,7 @@ const report = await once.admin.erase(
   { actor: 'ann', reason: 'ticket 7' },
 )
 // #endregion
-console.log(report.operations, report.messages, {
-  complete: report.complete,
-  matched: report.matched,
-})
+console.log(report)
 
 await pay('c-42', '4242424242424242').catch((error: unknown) =>
   console.log('retry:', isOnceError(error) && error.code),
@@ -64,5 +61,5 @@ await pool.end()
 // Output:
 // readable in the tables: false
 // listener gets: { card: '4242424242424242' }
-// 1 1 { complete: true, matched: true }
+// { operations: 1, messages: 1, left: [], leftCount: 0, complete: true }
 // retry: ERASED

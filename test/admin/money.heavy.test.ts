@@ -100,7 +100,10 @@ describe.each([...searchedStores(sharedMongo), ['memory', memoryHarness] as [str
       expect(acts).toEqual(['accounted for', 'took back', 'accounted for'])
     })
 
-    test.skipIf(name === 'memory')("a statement's second row counts until its accounting is undone", async () => {
+    // That store compares no statements, and cannot list the kinds of its jobs.
+    if (name === 'memory') return
+
+    test("a statement's second row counts until its accounting is undone", async () => {
       const { once, admin, summaries } = await open()
       const id = await pay(once, 'order-1', { id: 'ch_1' })
       await admin.accountForRows({ id, effect: 'charge', rows: 2 }, ANN)
@@ -109,29 +112,25 @@ describe.each([...searchedStores(sharedMongo), ['memory', memoryHarness] as [str
       expect(await summaries(id)).toEqual(['order-1 was charged once: 12.50 EUR. No refund was found.'])
     })
 
-    // That store cannot list the kinds of its jobs.
-    test.skipIf(name === 'memory').for(MODES)(
-      'a later refund job is on the timeline of its payment: %s',
-      async ([, keys]) => {
-        const { once, admin, summaries } = await open(keys)
-        const id = await pay(once, 'order-1', { id: 'ch_1' })
-        await pay(once, 'order-2', { id: 'ch_2' })
-        const refund = once.defineRefund('charge.refund', {
-          handler: (op, payment) => call(op, 'refund', { reference: `refund-${payment.id}`, direction: 'refund' }),
-        })
-        await Promise.all([refund.add({ id: 'ch_1' }), refund.add({ id: 'ch_2' })])
-        const jobsIn = async () =>
-          (await admin.timeline({ id })).entries.filter(({ part, event }) => part === 'job' && event === 'started')
-        expect(await jobsIn()).toMatchObject([{ name: 'charge.refund' }])
-        expect(await summaries(id)).toEqual([expect.stringContaining('charge.refund has not finished')])
-        const worker = once.worker({ kinds: [refund] })
-        await worker.start()
-        await worker.drain()
-        expect(await summaries(id)).toEqual(['order-1 was charged once: 12.50 EUR. One refund took effect: 12.50 EUR.'])
-        expect(await jobsIn()).toHaveLength(1)
-        await pay(once, 'order-1', { id: 'ch_3' })
-        expect(await summaries(id)).toEqual([expect.stringMatching(/charged twice.*Money went back for ch_1\.$/)])
-      },
-    )
+    test.for(MODES)('a later refund job is on the timeline of its payment: %s', async ([, keys]) => {
+      const { once, admin, summaries } = await open(keys)
+      const id = await pay(once, 'order-1', { id: 'ch_1' })
+      await pay(once, 'order-2', { id: 'ch_2' })
+      const refund = once.defineRefund('charge.refund', {
+        handler: (op, payment) => call(op, 'refund', { reference: `refund-${payment.id}`, direction: 'refund' }),
+      })
+      await Promise.all([refund.add({ id: 'ch_1' }), refund.add({ id: 'ch_2' })])
+      const jobsIn = async () =>
+        (await admin.timeline({ id })).entries.filter(({ part, event }) => part === 'job' && event === 'started')
+      expect(await jobsIn()).toMatchObject([{ name: 'charge.refund' }])
+      expect(await summaries(id)).toEqual([expect.stringContaining('charge.refund has not finished')])
+      const worker = once.worker({ kinds: [refund] })
+      await worker.start()
+      await worker.drain()
+      expect(await summaries(id)).toEqual(['order-1 was charged once: 12.50 EUR. One refund took effect: 12.50 EUR.'])
+      expect(await jobsIn()).toHaveLength(1)
+      await pay(once, 'order-1', { id: 'ch_3' })
+      expect(await summaries(id)).toEqual([expect.stringMatching(/charged twice.*Money went back for ch_1\.$/)])
+    })
   },
 )

@@ -55,7 +55,7 @@ describe.each([
     for (const words of unmatched) {
       expect(await erase(...words)).toEqual({ code: 4, out: [expect.stringMatching(/^No record matches/)] })
     }
-    expect(await erase('--scope=c-4', '--json')).toEqual({ code: 4, out: [expect.stringContaining('"matched":false')] })
+    expect(await erase('--scope=c-4', '--json')).toEqual({ code: 4, out: [expect.stringContaining('"noMatch":true')] })
     expect(await erase('--scope=c-42')).toEqual({ code: 0, out: ['erased 1 operations and 0 messages'] })
     for (const words of [['--scope=c-42'], ['--scope=["c-42","pay"]', '--key=k'], ['--id=audit']]) {
       expect(await erase(...words)).toEqual({ code: 0, out: [expect.stringContaining('0 operations')] })

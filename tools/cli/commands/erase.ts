@@ -67,7 +67,7 @@ export function erase(program: Command, io: CliIo): void {
           const report = await admin.erase(selection.reference, options)
           if (flags.json === true) io.out(jsonLine({ ...selection.source, ...report }))
           else printReport(report, selection, flags, io)
-          if (report.complete) counts[report.matched ? 'complete' : 'unmatched'] += 1
+          if (report.complete) counts[report.noMatch ? 'unmatched' : 'complete'] += 1
           if (io.signal.aborted) break
         }
       })
@@ -141,9 +141,9 @@ function pairOf(flag: string, text: string): readonly [string, string] {
 }
 
 function printReport(report: EraseReport, { reference, source }: Selection, { dryRun }: EraseFlags, io: CliIo): void {
-  const { left, leftCount, complete, matched } = report
+  const { left, leftCount, complete, noMatch } = report
   const place = source === undefined ? '' : `line ${source.line}, ${quoted(source.id)}: `
-  if (complete && !matched) return io.out(place + NO_MATCH)
+  if (complete && noMatch) return io.out(place + NO_MATCH)
   const audit = reference.id === AUDIT_ID ? 'the error texts of the audit, ' : ''
   const counts = `${report.operations} operations and ${report.messages} messages`
   io.out(`${place}${dryRun === true ? 'would erase' : 'erased'} ${audit}${counts}`)
