@@ -1,5 +1,5 @@
 /**
- * Names the transactions for which `migrate` has waited in vain.
+ * Open transactions: the error of `migrate` names those that still blocked it when its time ran out.
  *
  * @module
  */
