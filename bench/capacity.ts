@@ -1,5 +1,5 @@
 /**
- * Capacity: the bytes that each kind of record takes in tables and indexes, for docs/operate/capacity.md.
+ * Capacity: the bytes that each kind of record takes in tables and indexes, for docs/databases/postgres.md.
  *
  * Each kind is written through the public functions into a schema of its own. A plain VACUUM follows each tenth, as autovacuum
  * would, so the figures include the free space of pages and not every dead row.

@@ -1,5 +1,5 @@
 /**
- * Bench: `npm run bench -- SUITE... [--json]`. Figures are ratios within one run; see docs/reference/benchmarks.md.
+ * Bench: `npm run bench -- SUITE... [--json]`. Figures are ratios within one run; see docs/reference/performance.md.
  *
  * @module
  */

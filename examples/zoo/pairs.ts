@@ -5,7 +5,7 @@ export interface Pair {
   readonly name: string
   readonly verdict: 'DUPLICATE' | 'LOST' | 'STUCK' | 'RESPONSE DIFFERS' | 'ACCEPTED'
   readonly window: string
-  /** The cause that the report must name: a section of docs/drill/drill-findings.md. */
+  /** The cause that the report must name: a section of docs/operate/drill-findings.md. */
   readonly advice: string
 }
 

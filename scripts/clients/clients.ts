@@ -1,5 +1,5 @@
 /**
- * Real clients, each with the `call` that the table in docs/reference/clients.md shows. Every client gets the address of its stand-in
+ * Real clients, each with the `call` that the table in docs/jobs/steps.md shows. Every client gets the address of its stand-in
  * (test/support/client-stand-in.ts) and a dummy credential.
  */
 import { createOpenAI } from '@ai-sdk/openai'

@@ -25,10 +25,10 @@ route also refuses a key without quotes. The response of a route has a \`reason\
 - The client uses one key for two different requests, for instance one key for each customer.
 - The request contains a value that changes with every attempt, such as a time stamp or a counter.
 - Two kinds of operations share a scope, or a job with this key exists under another kind.
-- A payment was declined, and its job was added again with another card. [Begin a new attempt](guides/effects.md#pay-again-with-another-card-after-a-decline) instead.
+- A payment was declined, and its job was added again with another card. [Begin a new attempt](jobs/steps.md#pay-again-with-another-card-after-a-decline) instead.
 
 **What to do.** Create a new key for each new request. If a field changes between retries, name it in \`ignoreMembers\`. Or select the
-fields that matter, with the route's option \`fingerprint\` or by passing only those as \`payload\`. [Fingerprints](reference/fingerprint.md) explains which payloads are equal.`,
+fields that matter, with the route's option \`fingerprint\` or by passing only those as \`payload\`. [Fingerprints](requests/routes.md) explains which payloads are equal.`,
 
   OPERATION_IN_PROGRESS: `
 **Cause.** An earlier attempt is still running. If its process crashed, the key becomes free when the lease or \`timeoutMs\`
@@ -64,10 +64,10 @@ npx --no effectively-once resolve "$ID" --effect charge --not-applied --actor an
 \`\`\`
 
 Then the operation continues: a job by itself, everything else with the next retry. Never use a new key before that, because
-the customer could be charged twice. [Effects](guides/effects.md) shows how \`reconcile\` and webhooks do this automatically.`,
+the customer could be charged twice. [Effects](jobs/steps.md) shows how \`reconcile\` and webhooks do this automatically.`,
 
   NOT_APPLIED: `
-**Cause.** An operator resolved the whole operation as not applied. Calls that had taken effect stay, and [are listed](reference/endings.md).
+**Cause.** An operator resolved the whole operation as not applied. Calls that had taken effect stay, and [are listed](payments/refunds.md).
 
 **What to do.** If the work is still wanted, start it with a new key; that repeats any finished steps. The old key gives this error until it expires.`,
 
@@ -81,7 +81,7 @@ the customer could be charged twice. [Effects](guides/effects.md) shows how \`re
 **What to do.** Read the resource that the operation created; the response of a route names it as \`resource\`.`,
 
   ERASED: `
-**Cause.** The operation has ended, and \`erase\` has removed its data ([stored data](operate/stored-data.md#erase-a-customer)). Its
+**Cause.** The operation has ended, and \`erase\` has removed its data ([stored data](operate/data.md#erase-a-customer)). Its
 key stays in use until its retention ends, whatever the payload of the retry is.
 
 **What to do.** Treat the operation as ended. A new key would run it again.`,
@@ -98,7 +98,7 @@ key stays in use until its retention ends, whatever the payload of the retry is.
 
   KEY_EXPIRED: `
 **Cause.** The key is older than \`retentionMs\` and has no record, so the record of an earlier attempt may have been removed.
-[\`whenExpired\`](operate/late-repeats.md#keys) is \`keep\` or \`refuse\`.
+[\`whenExpired\`](operate/data.md#keys) is \`keep\` or \`refuse\`.
 
 **What to do.** Check whether the operation took place. Only if it did not, send it with a new key. With \`whenExpired: 'keep'\` you
 can instead redrive the parked key, and then retry with the same key.`,
@@ -134,7 +134,7 @@ event loop.`,
 
   OPERATION_PARKED: `
 **Cause.** The operation crashed its process 10 times (\`claimsMax\`) or failed 20 times (\`failuresMax\`). An operation can
-also be parked after [12 hours of waiting for a provider](reference/effects.md#outages), or after a [refused call](reference/refused.md).
+also be parked after [12 hours of waiting for a provider](jobs/steps.md#outages), or after a [refused call](payments/refunds.md).
 
 **What to do.** See the reason, fix the cause, and let the operation continue (\`$ID\` is its id from \`list\`):
 
@@ -147,11 +147,11 @@ Completed steps stay done. A job then runs by itself; an HTTP request or a \`onc
 
   STEP_CHANGED: `
 **Cause.** The code has changed since the operation started: a step was renamed, removed or moved, or a call now has another request.
-Or the handler has left the path that it took after [a failed step](reference/compensation.md#catch-the-error-of-a-step).
+Or the handler has left the path that it took after [a failed step](payments/refunds.md#catch-the-error-of-a-step).
 
-**What to do.** For jobs, raise \`version\`, and give the former version [both handlers](guides/deploys.md#if-you-forgot-the-version), as in
+**What to do.** For jobs, raise \`version\`, and give the former version [both handlers](jobs/deploys.md#if-you-forgot-the-version), as in
 \`earlier: { 1: [handler, former] }\`. Otherwise deploy the former code until its operations are finished. If steps run in parallel, set
-\`unordered: true\`. If only [a request has changed](reference/endings.md#changed-requests),
+\`unordered: true\`. If only [a request has changed](payments/refunds.md#changed-requests),
 \`redrive --accept-changed\` lets the operation continue, and \`cancel\` ends it and runs its refunds.`,
 
   RESPONSE_NOT_STORABLE: `
@@ -166,7 +166,7 @@ Or the handler has left the path that it took after [a failed step](reference/co
 - \`once.in()\` got a pool, or a client on which \`BEGIN\` has not run.
 - The callback ran \`COMMIT\` or \`ROLLBACK\` on \`tx\`, or used \`tx\` after it had returned.
 - A statement failed and the callback caught the error. PostgreSQL cannot continue such a transaction.
-- A query on a guarded pool ran [after its request had failed](reference/guarded-pool.md#queries-after-the-end).
+- A query on a guarded pool ran [after its request had failed](requests/orms.md#queries-after-the-end).
 
 **What to do.** Do not swallow the errors of statements. To continue after an error, run the statement inside a savepoint. Await every
 statement before the callback returns.`,
@@ -224,7 +224,7 @@ or the functions differ, an installed package was changed: install it again.`,
 **Cause.** The pool is connected to a standby, to a server that is read-only after a failover, or with a role that has
 \`default_transaction_read_only\`.
 
-**What to do.** After a [fail-over](operate/database.md#fail-overs), do nothing: the connection is replaced, and a retry succeeds. If
+**What to do.** After a [fail-over](databases/postgres.md#fail-overs), do nothing: the connection is replaced, and a retry succeeds. If
 the error lasts, connect to the primary. This query must return \`f\`:
 
 \`\`\`sh
@@ -232,7 +232,7 @@ psql "$DATABASE_URL" -c 'select pg_is_in_recovery()'
 \`\`\``,
 
   HORIZON_TOO_SHORT: `
-**Cause.** A repeat [can come later](operate/late-repeats.md) than \`retentionMs\`, and would be applied twice. The given retention is
+**Cause.** A repeat [can come later](operate/data.md) than \`retentionMs\`, and would be applied twice. The given retention is
 shorter than \`horizonMs\`, than the \`horizon\` of \`createOnce\`, or than the repeats of a webhook's provider.
 
 **What to do.** Raise or remove \`retentionMs\`, or set a lower \`horizonMs\` if repeats really cannot come back that late.`,
@@ -242,5 +242,5 @@ shorter than \`horizonMs\`, than the \`horizon\` of \`createOnce\`, or than the 
 connected to the wrong database, or the database is a copy, whose events and jobs belong to the original. Background parts
 also report this code, without that option, while they wait in a dump that is not adopted.
 
-**What to do.** Check the connection settings. Then see [Moving and copying the database](operate/moving-the-database.md).`,
+**What to do.** Check the connection settings. Then see [Moving and copying the database](operate/restore.md).`,
 }

@@ -76,7 +76,7 @@ const SECTIONS: readonly Section[] = [
   },
   {
     title: 'webhook',
-    text: 'Options of `webhook` in every framework module. Those of providers are in [the webhook reference](webhooks.md#providers).',
+    text: 'Options of `webhook` in every framework module. Those of providers are in [Webhooks](../requests/webhooks.md#providers).',
     options: ['src/http/webhook/options.ts', 'WebhookOptions', WEBHOOK_OPTIONS],
   },
   { title: 'encryption', options: ['src/encryption/key-ring.ts', 'EncryptionKeys'] },
@@ -149,7 +149,7 @@ const SECTIONS: readonly Section[] = [
   { title: 'sqsQueue', options: ['src/adapters/brokers/sqs/options.ts', 'SqsQueueOptions', SQS_QUEUE_OPTIONS] },
   {
     title: 'Runners',
-    text: 'Options of the wrappers of all [job runners](../integrations/runners.md). In the following tables, `timeOf` takes the place of `madeAt`. In BullMQ, `lockDurationMs` also limits `leaseMs`. In pg-boss, the expiry of a job limits `timeoutMs`, and sets its default with steps.',
+    text: 'Options of the wrappers of all [job runners](../events/other-tools.md). In the following tables, `timeOf` takes the place of `madeAt`. In BullMQ, `lockDurationMs` also limits `leaseMs`. In pg-boss, the expiry of a job limits `timeoutMs`, and sets its default with steps.',
     options: ['src/adapters/runners/delivery/options.ts', 'IntentOptions'],
   },
   { title: 'Runners in one transaction', options: ['src/adapters/runners/delivery/options.ts', 'AtomicOptions'] },
@@ -168,7 +168,7 @@ const SECTIONS: readonly Section[] = [
   { title: 'createLedger', options: ['src/adapters/ledger/public-types.ts', 'LedgerOptions'] },
   {
     title: 'createOperation',
-    text: 'This and the following sections are about [the client](../guides/client.md), `effectively-once/client`. The client does not refuse unknown options.',
+    text: 'This and the following sections are about [the client](../requests/client.md), `effectively-once/client`. The client does not refuse unknown options.',
     options: ['src/client/operation.ts', 'OperationOptions'],
   },
   { title: 'The `backoff` of createOperation', options: ['src/client/backoff.ts', 'BackoffOptions'] },
@@ -242,7 +242,7 @@ const CONVENTIONS = `An unknown option, or one out of its bounds, is a \`TypeErr
 \`event\`.
 
 An option that is "only for the horizon" changes no setting of the broker. The package uses it to calculate
-[how late a duplicate can arrive](../operate/late-repeats.md). The [glossary](glossary.md) explains words such as lane, lease and mark.
+[how late a duplicate can arrive](../operate/data.md). The [glossary](../start/how-it-works.md#glossary) explains words such as lane, lease and mark.
 `
 
 const files = [...new Set(SECTIONS.flatMap(({ options, events }) => [options?.[0], events?.[0]]))].filter(

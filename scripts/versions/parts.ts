@@ -1,4 +1,4 @@
-/** Parts: which tests run again on which versions. docs/reference/versions.md says the same to users. */
+/** Parts: which tests run again on which versions. docs/reference/support.md says the same to users. */
 import { readdirSync } from 'node:fs'
 import { SIZED } from '../../test/support/sized-files.ts'
 import type { Need } from './needs.ts'

@@ -10,7 +10,7 @@ import { booleanOption } from '../shared/options.ts'
 
 /**
  * Keys that stored data is encrypted with. Rotate: add a key, make it current, and keep the old one as long as data that was
- * written with it is read (docs/operate/stored-data.md).
+ * written with it is read (docs/operate/data.md).
  */
 export interface EncryptionKeys {
   /** Id of the key for new records. */

@@ -20,7 +20,7 @@ const state = /* @__PURE__ */ processWide<State>('changed libraries', () => ({ w
 /** @param finding - The change and its consequence, as one sentence. */
 export function reportChangedLibrary(finding: string): void {
   if (state.reporter === undefined) state.waiting.add(finding)
-  else state.reporter.report('library-changed', `${finding}. Use a release that docs/reference/versions.md supports`)
+  else state.reporter.report('library-changed', `${finding}. Use a release that docs/reference/support.md supports`)
 }
 
 export function reportChangedLibrariesTo(reporter: Reporter): void {

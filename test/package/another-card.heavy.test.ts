@@ -9,7 +9,7 @@ import { migratedDatabase } from '../support/database.ts'
 import type { Shop } from '../support/scenes/explored-checkout.ts'
 import { block, type End, EXPLORED, type Given, kept, usual } from '../support/scenes/manual-blocks.ts'
 
-const PAGE = 'docs/guides/effects.md'
+const PAGE = 'docs/jobs/steps.md'
 const TABLE = 'create table orders (id text primary key, cents int default 4200, charge text)'
 const COLUMNS = 'alter table orders add attempt int not null default 1, add declined boolean not null default false'
 

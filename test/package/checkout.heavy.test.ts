@@ -1,4 +1,4 @@
-/** The shop of docs/guides/checkout.md, with Stripe's SDK against the stand-in. */
+/** The shop of docs/payments/checkout.md, with Stripe's SDK against the stand-in. */
 import { createHmac } from 'node:crypto'
 import pg from 'pg'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'

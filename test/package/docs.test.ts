@@ -113,7 +113,7 @@ describe('documents', () => {
     })
 
     test('names the CPU that was measured for its own program', () => {
-      const rows = readFileSync('docs/reference/benchmarks.md', 'utf8').split('\n')
+      const rows = readFileSync('docs/reference/performance.md', 'utf8').split('\n')
       const cpuOf = (result: string) =>
         rows
           .find((row) => row.startsWith(`| \`${result}\` |`))

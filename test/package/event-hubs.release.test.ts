@@ -1,4 +1,4 @@
-/** The two programs of docs/integrations/event-hubs.md. */
+/** The two programs of docs/events/kafka.md. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createRequire } from 'node:module'

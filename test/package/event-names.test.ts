@@ -1,4 +1,4 @@
-/** docs/reference/events.md and `EventsOfPart` have the same events. */
+/** docs/operate/monitor.md and `EventsOfPart` have the same events. */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 
@@ -19,8 +19,8 @@ function declared(): string[] {
     })
 }
 
-test('each event has one row in docs/reference/events.md, and each row has only events that exist', () => {
-  const [table = ''] = captured(readFileSync('docs/reference/events.md', 'utf8'), /^(\| Part .*(?:\n\|.*)*)/gm)
+test('each event has one row in docs/operate/monitor.md, and each row has only events that exist', () => {
+  const [table = ''] = captured(readFileSync('docs/operate/monitor.md', 'utf8'), /^(\| Part .*(?:\n\|.*)*)/gm)
   const rows = captured(table, /^\| (`.*)/gm)
   const listed = rows.flatMap((row) => {
     const [parts = [], results = []] = row.split('|').map((cell) => captured(cell, /`(\w+)`/g))

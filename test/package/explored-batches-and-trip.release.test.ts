@@ -19,7 +19,7 @@ const { faultsMax } = EXPLORED
 const DAY = 86_400_000
 
 test('batches.md: each click is stored once', async () => {
-  const open = block('docs/guides/batches.md', 'click.store', 'click')
+  const open = block('docs/jobs/many-jobs.md', 'click.store', 'click')
   await builtExplore({
     faultsMax,
     tables: 'create table clicks (page text)',
@@ -35,7 +35,7 @@ test('batches.md: each click is stored once', async () => {
 })
 
 test('children.md: all travellers pay for a trip, or none', async () => {
-  const open = block('docs/guides/children.md', 'trip.book', 'trip')
+  const open = block('docs/jobs/many-jobs.md', 'trip.book', 'trip')
   await builtExplore({
     ...EXPLORED,
     async app(given: Given) {

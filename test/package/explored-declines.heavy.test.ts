@@ -15,7 +15,7 @@ vi.setConfig({ testTimeout: 1_200_000 })
 const [{ createOnce }, { postgres }] = await Promise.all(
   ['effectively-once', 'effectively-once/postgres'].map((entry) => import(entry)),
 )
-const fences = fencesOf(readFileSync('docs/reference/effects.md', 'utf8'))
+const fences = fencesOf(readFileSync('docs/jobs/steps.md', 'utf8'))
 const BLOCK = fences.find(({ code }) => code.includes('declined:'))?.code ?? ''
 
 function optionsOf(code: string) {

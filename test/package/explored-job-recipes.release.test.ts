@@ -21,7 +21,7 @@ function noting<Payload>(textOf: (payload: Payload) => unknown) {
 }
 
 test('children.md: the parent counts the statements that were made', async () => {
-  const open = block('docs/guides/children.md', 'statements.monthly', 'monthly')
+  const open = block('docs/jobs/many-jobs.md', 'statements.monthly', 'monthly')
   const accountsOf = (month: string) => [1, 2].map((customer) => ({ month, customer }))
   const render = ({ customer }: Shop) => (customer === 1 ? 'sent' : core.rejected('CLOSED'))
   await builtExplore({
@@ -33,7 +33,7 @@ test('children.md: the parent counts the statements that were made', async () =>
 })
 
 test('children.md: a report is announced only after it was made', async () => {
-  const open = block('docs/guides/children.md', 'report.announce', 'announce')
+  const open = block('docs/jobs/many-jobs.md', 'report.announce', 'announce')
   await builtExplore({
     faultsMax,
     tables,
@@ -57,7 +57,7 @@ test('children.md: a report is announced only after it was made', async () => {
 })
 
 test('children.md: a job polls until the export has ended, also after an error', async () => {
-  const poll = block('docs/guides/children.md', "'exported'", 'file')
+  const poll = block('docs/jobs/many-jobs.md', "'exported'", 'file')
   await builtExplore({
     faultsMax,
     app(given: Given) {
@@ -77,7 +77,7 @@ test('children.md: a job polls until the export has ended, also after an error',
 })
 
 test('recipes.md: an express order overtakes, and gets one receipt although it is added to both kinds', async () => {
-  const open = block('docs/guides/recipes.md', 'receipt.urgent', 'addReceipt')
+  const open = block('docs/jobs/jobs.md', 'receipt.urgent', 'addReceipt')
   const waiting = Array.from({ length: 10 }, (_, at) => ({ id: `usual-${at}`, isExpress: false }))
   await builtExplore({
     tables,
@@ -99,7 +99,7 @@ test('recipes.md: an express order overtakes, and gets one receipt although it i
 })
 
 test('recipes.md: the job gets the decision whose sender was told so', async () => {
-  const open = block('docs/guides/recipes.md', 'const DECISION', 'expense, decide')
+  const open = block('docs/jobs/jobs.md', 'const DECISION', 'expense, decide')
   const decides = (value: string) => (shop: Shop) =>
     shop.once.transaction({ scope: 'people', key: value, payload: null }, async ({ tx }: Shop) => {
       if (['delivered', 'early'].includes(await shop.decide('7', value)))
@@ -120,7 +120,7 @@ test('recipes.md: the job gets the decision whose sender was told so', async () 
 })
 
 test('recipes.md: three changes in a row give one reminder, and a later change is not lost', async () => {
-  const open = block('docs/guides/recipes.md', 'cart.remind', 'onChange')
+  const open = block('docs/jobs/jobs.md', 'cart.remind', 'onChange')
   await builtExplore({
     tables,
     app: (given: Given) => open({ ...usual(given), remind: noting(({ items }: Shop) => items) }),

@@ -50,8 +50,8 @@ const ORDERS =
   'create table orders (id serial primary key, cents int, charge text, attempt int default 1, declined bool)'
 
 test('service.md: an order is placed and paid once', async () => {
-  const define = block('docs/guides/effects.md', 'const payment = once.define', 'payment')
-  const route = block('docs/start/service.md', "app.post('/orders'", 'app, kinds: [payment]')
+  const define = block('docs/jobs/steps.md', 'const payment = once.define', 'payment')
+  const route = block('docs/start/first-job.md', "app.post('/orders'", 'app, kinds: [payment]')
   await builtExplore({
     ...EXPLORED,
     tables: ORDERS,
@@ -67,7 +67,7 @@ test('service.md: an order is placed and paid once', async () => {
 })
 
 test.for(firstInCi(1, ['free', 'taken']))('compensation.md: the card, the ledger and a %s seat agree', async (seat) => {
-  const open = block('docs/guides/compensation.md', 'async function book(', 'booking')
+  const open = block('docs/payments/refunds.md', 'async function book(', 'booking')
   await builtExplore({
     ...EXPLORED,
     tables: `create table seats (id text primary key, charge text); insert into seats values ('taken', null)`,
@@ -85,7 +85,7 @@ test.for(firstInCi(1, ['free', 'taken']))('compensation.md: the card, the ledger
 
 if (sized(false, false, true)) {
   test('effects.md: an invoice is charged and booked once', async () => {
-    const open = block('docs/reference/effects.md', 'function pay(', 'pay')
+    const open = block('docs/jobs/steps.md', 'function pay(', 'pay')
     await builtExplore({
       ...EXPLORED,
       tables: 'create table invoices (id text, charge text)',
@@ -97,7 +97,7 @@ if (sized(false, false, true)) {
 
   test("reference/effects.md: the shop's own key charges once", async () => {
     const { code } =
-      fencesOf(readFileSync('docs/reference/effects.md', 'utf8')).find((one) => one.code.includes('key: `invoice:')) ??
+      fencesOf(readFileSync('docs/jobs/steps.md', 'utf8')).find((one) => one.code.includes('key: `invoice:')) ??
       {}
     const charge = new AsyncFunction('op', 'invoice', 'createCharge', `${code}`)
     await builtExplore({
@@ -112,7 +112,7 @@ if (sized(false, false, true)) {
   })
 
   test('finish.md: a route charges while the customer waits', async () => {
-    const open = block('docs/guides/finish.md', "app.post('/orders'", '')
+    const open = block('docs/payments/charge-in-a-route.md', "app.post('/orders'", '')
     const app = (given: Given) => open(usual(given))
     await builtExplore({
       ...EXPLORED,
@@ -124,7 +124,7 @@ if (sized(false, false, true)) {
   })
 
   test('ledger.md: a wallet pays once for a purchase, and is never overdrawn', async () => {
-    const open = block('docs/guides/ledger.md', "books.hold('customer:8')", 'buy')
+    const open = block('docs/payments/ledger.md', "books.hold('customer:8')", 'buy')
     await builtExplore({
       app: ({ pool }: Given) =>
         open({ once: core.createOnce({ store: postgres(pool) }), ledger: ofLedger.createLedger(pool) }),
@@ -138,7 +138,7 @@ if (sized(false, false, true)) {
   })
 
   test('runners.md: a charge without a key is made at most once, or listed as unknown', async () => {
-    const { code = '' } = fencesOf(readFileSync('docs/integrations/runners.md', 'utf8'))[0] ?? {}
+    const { code = '' } = fencesOf(readFileSync('docs/events/other-tools.md', 'utf8'))[0] ?? {}
     const wrap = new AsyncFunction('processor', 'once', 'scope', 'key', 'call', `return ${code}`)
     await builtExplore({
       ...EXPLORED,
@@ -155,7 +155,7 @@ if (sized(false, false, true)) {
   })
 
   test('finish.md: a job finishes the request of a customer who does not ask again after the charge', async () => {
-    const open = block('docs/guides/finish.md', 'const checkout = once.define', 'kinds: [checkout]', 'const worker')
+    const open = block('docs/payments/charge-in-a-route.md', 'const checkout = once.define', 'kinds: [checkout]', 'const worker')
     await builtExplore({
       ...EXPLORED,
       tables: ORDERS,
@@ -181,7 +181,7 @@ if (sized(false, false, true)) {
   })
 
   test('waits.md: a payment ends with a shipment or a refund', async () => {
-    const define = block('docs/guides/waits.md', 'const checkout', 'checkout, onPaid')
+    const define = block('docs/jobs/waits.md', 'const checkout', 'checkout, onPaid')
     const ship = async ({ tx }: Shop) => (await tx.query('insert into orders default values')).rowCount
     const recall = ({ tx }: Shop) => tx.query('delete from orders')
     await builtExplore({

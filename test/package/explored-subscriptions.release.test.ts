@@ -1,4 +1,4 @@
-/** `explore` on the example of docs/guides/subscriptions.md across deploys, and on the loop that docs/guides/deploys.md warns of. */
+/** `explore` on the example of docs/payments/subscriptions.md across deploys, and on the loop that docs/jobs/deploys.md warns of. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import type pg from 'pg'

@@ -1,6 +1,6 @@
 /**
  * The class of every public function inside guarded work. ./inside-work.test.ts fails for a function that is missing here, and
- * docs/reference/jobs.md has the table for users.
+ * docs/jobs/jobs.md has the table for users.
  */
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'

@@ -1,4 +1,4 @@
-/** The adapter of docs/extend/broker.md, with the built package and a real NATS server. */
+/** The adapter of docs/reference/extend.md, with the built package and a real NATS server. */
 
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'

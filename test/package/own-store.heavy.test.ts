@@ -1,4 +1,4 @@
-/** The store of docs/extend/store.md, with the built package. */
+/** The store of docs/reference/extend.md, with the built package. */
 
 import { expect, test } from 'vitest'
 import { runExample } from '../support/example.ts'

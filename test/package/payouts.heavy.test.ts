@@ -10,7 +10,7 @@ import { SEED } from '../support/seeded-random.ts'
 import { sized } from '../support/sized.ts'
 import { advance } from '../support/tables.ts'
 
-const PAGE = 'docs/guides/payouts.md'
+const PAGE = 'docs/payments/payouts.md'
 const PRICE = 10_000
 const SHARE = 9_000
 const ROUNDS = [0, 1, 2]

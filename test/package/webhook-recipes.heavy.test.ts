@@ -28,7 +28,7 @@ function declared(page: string, name: string, uses: object): Shop {
 }
 
 const fetched = (fetchPayment: () => unknown) =>
-  declared('docs/extend/webhook-provider.md', 'payments', { fetchPayment })
+  declared('docs/reference/extend.md', 'payments', { fetchPayment })
 const idPost = () => new Request('http://127.0.0.1/', { method: 'POST', body: new URLSearchParams({ id: 'tr_1' }) })
 const paid = (_embedded?: object) => ({ id: 'tr_1', status: 'paid', _embedded })
 const REVERSED = { id: 'chb_1', reversedAt: '2026-05-01T10:00:00+00:00' }
@@ -94,7 +94,7 @@ test('explored: a merchant gets its webhook under one id, after a redirect and a
     app({ pool, provider: { url } }: Shop) {
       const once = createOnce({ store: postgres(pool) })
       const endpointOf = () => ({ url, secret: `whsec_${btoa('the secret of this test')}` })
-      const notice = declared('docs/guides/recipes.md', 'notice', { once, endpointOf })
+      const notice = declared('docs/jobs/jobs.md', 'notice', { once, endpointOf })
       return { once, notice, kinds: [notice] }
     },
     start: ({ notice }: Shop) => notice.add({ merchant: 'acme', id: 'sold-7', type: 'order.sold' }),
@@ -106,7 +106,7 @@ test.for(['thin', 'snapshot'])(
   'both styles of an event run once if the %s comes first, after a failed fetch',
   async (first) => {
     const { standIn, client, once } = await startStripe()
-    const from = declared('docs/reference/webhooks.md', 'from', {
+    const from = declared('docs/requests/webhooks.md', 'from', {
       client,
       snapshotSecret: 'whsec_a',
       thinSecret: 'whsec_b',

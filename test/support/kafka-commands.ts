@@ -11,7 +11,7 @@ const TOOLS = {
 }
 
 export function pageCommands(script: keyof typeof TOOLS): string[] {
-  const lines = readFileSync('docs/integrations/kafka.md', 'utf8').split('\n')
+  const lines = readFileSync('docs/events/kafka.md', 'utf8').split('\n')
   return lines.map((line) => line.trim()).filter((line) => line.startsWith(`${script} `))
 }
 

@@ -19,7 +19,7 @@ export interface Advice {
   readonly docs?: string | undefined
 }
 
-const GUIDE = 'effectively-once/docs/drill/probe.md'
+const GUIDE = 'effectively-once/docs/operate/drills.md'
 
 export const isFailure = (verdict: ProbeVerdict): boolean => verdict === verdict.toUpperCase()
 

@@ -11,7 +11,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The tables are missing, of another release, or not readable ({{ $labels.code }}).
-          runbook: docs/operate/prometheus.md#oncetablesnotready
+          runbook: docs/operate/monitor.md#oncetablesnotready
 
       - alert: OnceDatabaseUnavailable
         expr: max without (instance, pod) (effectively_once_sample_failed{code!~"SCHEMA_.*"}) > 0
@@ -19,14 +19,14 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: A process cannot use the database ({{ $labels.code }}).
-          runbook: docs/operate/prometheus.md#oncedatabaseunavailable
+          runbook: docs/operate/monitor.md#oncedatabaseunavailable
 
       - alert: OnceCommitsLost
         expr: max without (instance, pod) (effectively_once_standstills{state="commits-lost"}) > 0
         labels: { severity: critical }
         annotations:
           summary: A fail-over or a restore has taken back commits.
-          runbook: docs/operate/prometheus.md#oncecommitslost
+          runbook: docs/operate/monitor.md#oncecommitslost
 
       - alert: OnceOutcomeUnknown
         expr: max without (instance, pod) (effectively_once_standstill_oldest_seconds{state=~"unknown|unaccounted"}) > 0
@@ -34,7 +34,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: A call to a provider is {{ $labels.state }}, and waits for a person.
-          runbook: docs/operate/prometheus.md#onceoutcomeunknown
+          runbook: docs/operate/monitor.md#onceoutcomeunknown
 
       - alert: OnceRequestHalfDone
         expr: |
@@ -43,7 +43,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: A request has been half done for {{ $value | humanizeDuration }}, and may have charged its customer.
-          runbook: docs/operate/prometheus.md#oncerequesthalfdone
+          runbook: docs/operate/monitor.md#oncerequesthalfdone
 
       - record: effectively_once:calls:increase10m
         expr: |
@@ -61,7 +61,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $value | humanizePercentage }} of the calls of {{ $labels.effect }} fail or are refused."
-          runbook: docs/operate/prometheus.md#oncecallsfail
+          runbook: docs/operate/monitor.md#oncecallsfail
 
       - record: effectively_once:operations:increase10m
         expr: |
@@ -78,7 +78,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $value | humanizePercentage }} of the attempts of the {{ $labels.part }} {{ $labels.name }} fail."
-          runbook: docs/operate/prometheus.md#onceoperationsfail
+          runbook: docs/operate/monitor.md#onceoperationsfail
 
       - alert: OnceRequestsInvalid
         expr: |
@@ -88,7 +88,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The {{ $labels.part }} {{ $labels.name }} refuses {{ $value | humanizePercentage }} of its requests.
-          runbook: docs/operate/prometheus.md#oncerequestsinvalid
+          runbook: docs/operate/monitor.md#oncerequestsinvalid
 
       # The age includes the delay of a job, so it does not show how long that job has failed.
       - alert: OnceJobKeepsFailing
@@ -98,7 +98,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A job keeps failing.
-          runbook: docs/operate/prometheus.md#oncejobkeepsfailing
+          runbook: docs/operate/monitor.md#oncejobkeepsfailing
 
       - alert: OnceDatabaseBlocked
         expr: |
@@ -110,7 +110,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A transaction or a setting holds up the database ({{ $labels.state }}).
-          runbook: docs/operate/prometheus.md#oncedatabaseblocked
+          runbook: docs/operate/monitor.md#oncedatabaseblocked
 
       - alert: OnceJobsWait
         expr: max without (instance, pod) (effectively_once_standstill_oldest_seconds{state="due"}) > 300
@@ -119,7 +119,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: A job has been due for {{ $value | humanizeDuration }}.
-          runbook: docs/operate/prometheus.md#oncejobswait
+          runbook: docs/operate/monitor.md#oncejobswait
 
       - alert: OnceEventsWait
         expr: |
@@ -129,7 +129,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: An event has been {{ $labels.state }} for {{ $value | humanizeDuration }}.
-          runbook: docs/operate/prometheus.md#onceeventswait
+          runbook: docs/operate/monitor.md#onceeventswait
 
       - alert: OnceDebeziumStopped
         expr: |
@@ -139,7 +139,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Debezium does not get the events of the outbox ({{ $labels.state }}).
-          runbook: docs/operate/prometheus.md#oncedebeziumstopped
+          runbook: docs/operate/monitor.md#oncedebeziumstopped
 
       # While the loss goes on, a process repeats `not-captured` only once an hour.
       - alert: OnceEventsLost
@@ -152,14 +152,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Events have left the outbox without reaching a queue ({{ $labels.code }}).
-          runbook: docs/operate/prometheus.md#onceeventslost
+          runbook: docs/operate/monitor.md#onceeventslost
 
       - alert: OnceMessagesWait
         expr: max without (instance, pod) (effectively_once_standstill_oldest_seconds{state="waiting"}) > 300
         labels: { severity: warning }
         annotations:
           summary: A message has waited for {{ $value | humanizeDuration }} in the inbox.
-          runbook: docs/operate/prometheus.md#oncemessageswait
+          runbook: docs/operate/monitor.md#oncemessageswait
 
       # Only consumers report a queue, so its series ends three minutes after their last report.
       - alert: OnceQueueUnread
@@ -170,14 +170,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The queue {{ $labels.queue }} has no consumer.
-          runbook: docs/operate/prometheus.md#oncequeueunread
+          runbook: docs/operate/monitor.md#oncequeueunread
 
       - alert: OnceQueueStalled
         expr: max without (instance, pod) (effectively_once_queue_troubles{state="queue-stalled"}) > 0
         labels: { severity: warning }
         annotations:
           summary: A partition has unread records, and its offset has not moved for five minutes.
-          runbook: docs/operate/prometheus.md#oncequeuestalled
+          runbook: docs/operate/monitor.md#oncequeuestalled
 
       # A shared queue leaves the reports when one of its consumers stops, and its messages are still missed.
       - alert: OnceMessagesMissed
@@ -185,7 +185,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A consumer has missed messages ({{ $labels.state }}).
-          runbook: docs/operate/prometheus.md#oncemessagesmissed
+          runbook: docs/operate/monitor.md#oncemessagesmissed
 
       - alert: OnceNeedsRepair
         expr: |
@@ -199,7 +199,7 @@ groups:
           summary: >-
             {{ if $labels.queue }}The queue {{ $labels.queue }} has dead letters.
             {{- else }}Work is {{ $labels.state }} in the {{ $labels.place }}.{{ end }}
-          runbook: docs/operate/prometheus.md#onceneedsrepair
+          runbook: docs/operate/monitor.md#onceneedsrepair
 
       - alert: OnceKeyReused
         expr: |
@@ -214,7 +214,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A key or message id came to {{ $labels.name }}{{ $labels.consumer }} with other content.
-          runbook: docs/operate/prometheus.md#oncekeyreused
+          runbook: docs/operate/monitor.md#oncekeyreused
 
       - alert: OnceHandlerHangs
         expr: |
@@ -227,21 +227,21 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A handler does not finish ({{ or $labels.name $labels.code }}).
-          runbook: docs/operate/prometheus.md#oncehandlerhangs
+          runbook: docs/operate/monitor.md#oncehandlerhangs
 
       - alert: OncePurgeOverdue
         expr: max without (instance, pod) (effectively_once_purge_lag_seconds) > 3600
         labels: { severity: warning }
         annotations:
           summary: Expired rows of {{ $labels.table }} have waited for {{ $value | humanizeDuration }}.
-          runbook: docs/operate/prometheus.md#oncepurgeoverdue
+          runbook: docs/operate/monitor.md#oncepurgeoverdue
 
       - alert: OnceScheduleLate
         expr: max without (instance, pod) (effectively_once_schedule_late_seconds) > 300
         labels: { severity: warning }
         annotations:
           summary: The schedule {{ $labels.name }} is {{ $value | humanizeDuration }} late.
-          runbook: docs/operate/prometheus.md#onceschedulelate
+          runbook: docs/operate/monitor.md#onceschedulelate
 
       # A deploy that renames a kind has this state for a while.
       - alert: OnceScheduleShared
@@ -250,7 +250,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A schedule waits, because another process has it with another kind.
-          runbook: docs/operate/prometheus.md#oncescheduleshared
+          runbook: docs/operate/monitor.md#oncescheduleshared
 
       # A new process reports its kinds only after a minute.
       - alert: OnceJobsStranded
@@ -259,7 +259,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Jobs wait for a later time, and no running worker has their kind in their version.
-          runbook: docs/operate/prometheus.md#oncejobsstranded
+          runbook: docs/operate/monitor.md#oncejobsstranded
 
       # Paused work raises no other alert.
       - alert: OncePauseForgotten
@@ -267,7 +267,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The {{ $labels.part }} {{ $labels.name }} has been paused for {{ $value | humanizeDuration }}.
-          runbook: docs/operate/prometheus.md#oncepauseforgotten
+          runbook: docs/operate/monitor.md#oncepauseforgotten
 
       # A reconnect of a consumer repeats messages with `redelivered`, and one of a relay repeats them in a short burst.
       - alert: OnceDuplicatesPersist
@@ -280,4 +280,4 @@ groups:
         labels: { severity: info }
         annotations:
           summary: "{{ $value | humanizePercentage }} of the messages for {{ $labels.consumer }} are duplicates."
-          runbook: docs/operate/prometheus.md#onceduplicatespersist
+          runbook: docs/operate/monitor.md#onceduplicatespersist

@@ -1,4 +1,4 @@
-/** Paths of the booking in docs/guides/compensation.md: no seat without a charge, and no charge without a seat or one refund. */
+/** Paths of the booking in docs/payments/refunds.md: no seat without a charge, and no charge without a seat or one refund. */
 import { createLedger, transfer } from '../../../src/adapters/ledger/index.ts'
 import { providers } from '../../../src/domain/provider/index.ts'
 import { rejected } from '../../../src/index.ts'

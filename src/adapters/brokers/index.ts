@@ -1,5 +1,5 @@
 /**
- * For any broker: the kit from which an adapter is built (docs/extend/broker.md), and brokers that wrap others.
+ * For any broker: the kit from which an adapter is built (docs/reference/extend.md), and brokers that wrap others.
  *
  * @module
  */

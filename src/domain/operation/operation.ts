@@ -248,7 +248,7 @@ function decodedOutcome<T, R>(record: OperationRecord, replayed: boolean): Outco
 }
 
 const KEY_OF_EACH_KIND =
-  'For a retry, send the original payload. Within one scope, another kind of job counts as another payload, so give each kind its own key, such as `pay:ID` and `ship:ID`. After a declined payment, see "Pay again with another card" in docs/guides/effects.md.'
+  'For a retry, send the original payload. Within one scope, another kind of job counts as another payload, so give each kind its own key, such as `pay:ID` and `ship:ID`. After a declined payment, see "Pay again with another card" in docs/jobs/steps.md.'
 
 /** Same scope and key, other payload. */
 export function reused({ paths, text }: Difference, isJob = false): OnceError {

@@ -21,7 +21,7 @@ export type OperationResult =
   /** It is not known whether the commit or a call took effect. */
   | 'unresolved'
 
-/** The events of each part. docs/reference/events.md explains them. */
+/** The events of each part. docs/operate/monitor.md explains them. */
 export interface EventsOfPart {
   // Calls
   readonly route: OperationResult

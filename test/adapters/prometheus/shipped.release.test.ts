@@ -16,7 +16,7 @@ import { advance } from '../../support/tables.ts'
 const UNTIL = { timeout: 90_000, interval: 100 }
 const rules = readFileSync(RULES, 'utf8')
 const board = readFileSync('docs/operate/prometheus/board.json', 'utf8')
-const page = readFileSync('docs/operate/prometheus.md', 'utf8')
+const page = readFileSync('docs/operate/monitor.md', 'utf8')
 const found = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map(([, part = '']) => part)
 
 test('each rule links to its own section of the manual', () => {

@@ -106,7 +106,7 @@ describe('with default retries, a lost response and then a refused connection', 
 
 test('the table of clients shows the keys and the calls of this test', () => {
   const source = readFileSync(SOURCE, 'utf8')
-  const rows = [...readFileSync('docs/reference/clients.md', 'utf8').matchAll(/^\| `(.+?)` \| (\w+) \| `(.+?)` \|/gm)]
+  const rows = [...readFileSync('docs/jobs/steps.md', 'utf8').matchAll(/^\| `(.+?)` \| (\w+) \| `(.+?)` \|/gm)]
   const packages = Object.entries(CLIENTS).filter(([name]) => !name.includes(','))
   expect(rows.map(([, name, keys]) => [name, keys !== 'no'])).toEqual(
     packages.map(([name, { takesKeys }]) => [name, takesKeys]),

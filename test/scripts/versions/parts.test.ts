@@ -51,7 +51,7 @@ test.for([
   const { devDependencies } = JSON.parse(readFileSync('package.json', 'utf8')) as { devDependencies: Packages }
   const runs = [devDependencies, { ...OLDEST, ...OLDEST_MONGODB, ...PREVIOUS }]
   const cells = runs.map((run) => names.map((name) => /\d+\.\d+/.exec(run[name] ?? '')?.[0]).join(' and '))
-  expect(readFileSync('docs/reference/versions.md', 'utf8')).toContain(`| ${title} | ${cells.join(' | ')} |`)
+  expect(readFileSync('docs/reference/support.md', 'utf8')).toContain(`| ${title} | ${cells.join(' | ')} |`)
 })
 
 test('each file that runs in several tiers exists', () => {

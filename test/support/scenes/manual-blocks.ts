@@ -65,7 +65,7 @@ export const EXPLORED: { provider: () => Promise<FakeProvider>; faultsMax: numbe
   faultsMax: sized(1, 1, 2),
 }
 
-const defineRefund = block('docs/guides/compensation.md', 'const refund = once.define', 'refund')
+const defineRefund = block('docs/payments/refunds.md', 'const refund = once.define', 'refund')
 
 export function withRefund(given: Given): Promise<Shop> {
   const names = usual(given)

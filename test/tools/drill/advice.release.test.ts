@@ -28,7 +28,7 @@ test(
     expect(/^ {3}fix: (.*)$/m.exec(out)?.[1]).toBe(
       'Two tries found no row with `select from orders`, and both ran `insert into orders`: create a unique index on `orders (ref)`, and treat a conflict as a repeat.',
     )
-    expect(out).toContain('guide: effectively-once/docs/drill/drill-findings.md#missing-unique-index')
+    expect(out).toContain('guide: effectively-once/docs/operate/drill-findings.md#missing-unique-index')
   },
   DRILL_MS,
 )

@@ -13,7 +13,7 @@ import type { Fault } from '../../../tools/drill/run/window.ts'
 import { createDatabase } from '../../support/database.ts'
 import { traceOf, windowNotRun, windowOf } from './traces.ts'
 
-const GUIDE = 'docs/drill/drill-findings.md'
+const GUIDE = 'docs/operate/drill-findings.md'
 const ORDER = "insert into orders (ref) values ('a') -> INSERT 0 1"
 const LOOK = "select id from orders where ref = 'a' -> SELECT 0"
 const drill = { path: '/shop/orders.drill.ts' }
@@ -71,7 +71,7 @@ test('a finding shows its steps, the fix, the guide and a token', () => {
     '   5. process 1: sql:2:insert into orders -> INSERT 0 1',
     '   6. process 1: gives no answer (socket hang up)',
     expect.stringMatching(/^ {3}fix: A repeat of the delivery ran `insert into orders` again: /),
-    '   guide: effectively-once/docs/drill/drill-findings.md#repeat-not-recognized',
+    '   guide: effectively-once/docs/operate/drill-findings.md#repeat-not-recognized',
     '   again: npx --no effectively-once drill replay d2:orders.drill.ts:again',
   ])
 })

@@ -1,4 +1,4 @@
-/** The application of docs/drill/drill.md: it fails, and a few lines correct it. */
+/** The application of docs/operate/drills.md: it fails, and a few lines correct it. */
 import { readFileSync } from 'node:fs'
 import { expect, inject, test } from 'vitest'
 import { drill } from '../../../tools/drill/drill.ts'

@@ -1,4 +1,4 @@
-/** The tests and CI jobs of docs/drill/drill-in-tests.md, run with the packed package. */
+/** The tests and CI jobs of docs/operate/drills.md, run with the packed package. */
 import { readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import pg from 'pg'

@@ -161,7 +161,7 @@ test('page: inserted strings are text, and are cleaned before they are shortened
 })
 
 test('page: every section of the guide can be shown, and no Markdown is left in it', () => {
-  const guide = 'docs/drill/drill-findings.md'
+  const guide = 'docs/operate/drill-findings.md'
   const [, ...anchors] = anchorsOf(readFileSync(guide, 'utf8'))
   for (const anchor of anchors) {
     const section = render(guideSection(`effectively-once/${guide}#${anchor}`), (text) => text)

@@ -1,4 +1,4 @@
-/** Handlers that use Redis, mail, MySQL and unknown protocols, and the examples of docs/drill/drill-services.md. */
+/** Handlers that use Redis, mail, MySQL and unknown protocols, and the examples of docs/operate/drills.md. */
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { type DrillOptions, type DrillResult, drill } from '../../../tools/drill/drill.ts'
 import { findings } from '../../../tools/drill/report/findings.ts'

@@ -1,4 +1,4 @@
-/** A project of a user, with the packed package and the blocks of docs/drill/drill-in-tests.md. */
+/** A project of a user, with the packed package and the blocks of docs/operate/drills.md. */
 import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { chmod, mkdir, mkdtemp, symlink, writeFile } from 'node:fs/promises'
@@ -10,7 +10,7 @@ import { installOnDemand, ON_DEMAND } from '../../../scripts/on-demand/install.t
 import { command, install } from '../../support/built.ts'
 
 const execute = promisify(execFile)
-const GUIDE = readFileSync('docs/drill/drill-in-tests.md', 'utf8')
+const GUIDE = readFileSync('docs/operate/drills.md', 'utf8')
 
 /** The first block of code below a heading of the guide. */
 export function blockOf(heading: string): string {

@@ -1,4 +1,4 @@
-/** The first test of docs/guides/testing.md in a user's project, under each test runner. */
+/** The first test of docs/jobs/testing.md in a user's project, under each test runner. */
 import { readFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import ts from 'typescript'

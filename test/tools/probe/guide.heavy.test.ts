@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { anchorsOf, fencesOf } from '../../../scripts/docs/markdown.ts'
 import { ORDERS, stage } from './stage.ts'
 
-const GUIDE = readFileSync('docs/drill/probe.md', 'utf8')
+const GUIDE = readFileSync('docs/operate/drills.md', 'utf8')
 
 test('the command of the guide prints the report of the guide, with links to its sections', async (context) => {
   const { start, client, url } = await stage(context)

@@ -31,7 +31,7 @@ export interface KnownWindows {
   readonly trace?: readonly Boundary[] | undefined
 }
 
-const GUIDE = 'effectively-once/docs/drill/drill-findings.md'
+const GUIDE = 'effectively-once/docs/operate/drill-findings.md'
 
 /** The reports ask again after every window, on the thread that forwards the bytes of the other runs. */
 const given = new WeakMap<RunResult, { again: RunResult | undefined; steps: number; advice: Advice }>()

@@ -10,7 +10,7 @@ import { incompleteText } from '../report/summary.ts'
 import { type DrillResult, isFailure, type WindowResult } from '../result.ts'
 
 const NOT_REACHED = 'The handler did not take this step again, so the fault was not tested.'
-const GUIDE = 'effectively-once/docs/drill/drill-in-tests.md'
+const GUIDE = 'effectively-once/docs/operate/drills.md'
 
 /** For a drill that has not passed. The most common case of each cause comes first. */
 export function failureText(result: DrillResult): string {

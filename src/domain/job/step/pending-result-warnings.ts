@@ -10,7 +10,7 @@ import { type EffectPort, writeVerdicts } from '../../effect/step-writes.ts'
 import { paymentStateOf } from '../../payment/state.ts'
 import type { OpenStep } from './finished-steps.ts'
 
-const GUIDE = 'effectively-once/docs/guides/waits.md'
+const GUIDE = 'effectively-once/docs/jobs/waits.md'
 
 /** Flags the step if its result is an open payment, until the handler reads its status or a later call finds it closed. */
 export function watchOpenPayment(step: OpenStep, result: unknown, ended: readonly OpenStep[]): void {

@@ -1,4 +1,4 @@
-/** The permissions of docs/integrations/rabbitmq.md, on a node that the package reaches over TLS. */
+/** The permissions of docs/events/rabbitmq.md, on a node that the package reaches over TLS. */
 import { readFileSync } from 'node:fs'
 import amqp from 'amqplib'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
@@ -67,7 +67,7 @@ describe.skipIf(!canStartNode || !canMakeCertificate)('RabbitMQ with the least p
         'ssl_options.verify': 'verify_none',
       },
     })
-    const lines = blockOf('docs/integrations/rabbitmq.md', 'set_permissions').trim().split('\n')
+    const lines = blockOf('docs/events/rabbitmq.md', 'set_permissions').trim().split('\n')
     const commands = lines.map((line) => line.replaceAll("'", '').split(' ').slice(1))
     // One call, because each start of the control program costs a second.
     const users = commands.map(

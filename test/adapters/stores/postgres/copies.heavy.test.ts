@@ -172,7 +172,7 @@ describe.skipIf(postgres15 === undefined)('copies', () => {
     await original.worker.drain()
     const copy = shop(await load(original.url, await emptyOn(second)))
     await copy.pool.query(`create role shop_relay login password 'secret'`)
-    await copy.pool.query(blockOf('docs/operate/database.md', 'to shop_relay'))
+    await copy.pool.query(blockOf('docs/databases/postgres.md', 'to shop_relay'))
     const { relay, sent } = await relayOf(shop(copy.url.replace(/\/\/.*@/, '//shop_relay:secret@')).once)
     await relay.start()
     await copy.emit(1)

@@ -1,4 +1,4 @@
-/** The three roles of docs/operate/database.md, on a server of their own. */
+/** The three roles of docs/databases/postgres.md, on a server of their own. */
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { sqlFiles } from '../../../../scripts/build/sql-modules.ts'
@@ -15,7 +15,7 @@ import { columnsWith } from '../../../support/dump.ts'
 import { blockOf } from '../../../support/pages.ts'
 import { drained, post } from '../../../support/scenes/encrypted-shop.ts'
 
-const PAGE = 'docs/operate/database.md'
+const PAGE = 'docs/databases/postgres.md'
 /** Stands in every payload, result, idempotency key and error text. */
 const MARKER = 'Zebra4711'
 /** Stands in scopes, ordering keys, ids of messages and the position of a stream. */

@@ -1,4 +1,4 @@
-/** The roles of docs/operate/database.md for a process that is only a relay, or only a consumer. */
+/** The roles of docs/databases/postgres.md for a process that is only a relay, or only a consumer. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
@@ -10,7 +10,7 @@ import { eventually } from '../../../support/eventually.ts'
 import { blockOf } from '../../../support/pages.ts'
 import { sampleNow } from '../../../support/process-rows.ts'
 
-const PAGE = 'docs/operate/database.md'
+const PAGE = 'docs/databases/postgres.md'
 const ACT = { actor: 'ann', reason: 'test' }
 const DENIED = { code: '42501' }
 const QUICK = { pollMs: 20, backoff: { minMs: 10, maxMs: 20 }, onEvent() {} }

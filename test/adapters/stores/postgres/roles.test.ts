@@ -1,4 +1,4 @@
-/** The SQL of docs/operate/database.md on a private server: roles with enough rights and no more. */
+/** The SQL of docs/databases/postgres.md on a private server: roles with enough rights and no more. */
 
 import { readFileSync } from 'node:fs'
 import pg from 'pg'

@@ -1,4 +1,4 @@
-/** The section on TLS of docs/operate/database.md, on a server that refuses connections without it. */
+/** The section on TLS of docs/databases/postgres.md, on a server that refuses connections without it. */
 import { chownSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import pg from 'pg'

@@ -84,7 +84,7 @@ export class Connections<C extends PgClient> {
     const library = this.pool.bypassedBy
     if (library === undefined) return this.acquire(scope, line)
     const message = `${library} bypasses the connections of joinPool(), so a retry would repeat its writes`
-    const hint = 'Use a release that docs/reference/versions.md supports.'
+    const hint = 'Use a release that docs/reference/support.md supports.'
     return Promise.reject(new OnceError('NOT_A_TRANSACTION', message, { hint }))
   }
 

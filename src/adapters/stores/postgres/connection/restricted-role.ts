@@ -1,5 +1,5 @@
 /**
- * Restricted role: lists for a role that may not read payloads and error texts (docs/operate/database.md).
+ * Restricted role: lists for a role that may not read payloads and error texts (docs/databases/postgres.md).
  *
  * The server refuses a statement that names a closed column, even in a branch that never runs. So the statements of `list`
  * put a comment with the word `data` before each such column of a select list.

@@ -30,6 +30,6 @@ export async function incompatibleDatabaseError(
   const { rows } = await client.query(owned(statements('').product()))
   const found = LOOK_ALIKES.find(([pattern]) => pattern.test(String(rows[0]?.['version'])))
   if (found === undefined) return undefined
-  const next = 'Use PostgreSQL itself; docs/operate/scaling-out.md shows how to grow beyond one server'
+  const next = 'Use PostgreSQL itself; docs/databases/postgres.md shows how to grow beyond one server'
   return inOwnWords(new Error(`effectively-once cannot work with ${serverAt(address)}, which is ${found[1]}. ${next}`))
 }

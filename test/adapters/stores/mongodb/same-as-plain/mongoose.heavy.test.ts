@@ -1,6 +1,6 @@
 /**
  * Random programs run on plain Mongoose and inside guarded work. Their answers, documents and jobs agree, or the store refuses
- * by name, as the table in docs/integrations/mongodb.md says.
+ * by name, as the table in docs/databases/mongodb.md says.
  */
 import { randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
@@ -115,7 +115,7 @@ describe.skipIf(sharedMongo === undefined)('joined Mongoose', () => {
   }, 1_800_000)
 
   test("the guide's table names each call that may be refused", () => {
-    const rows = readFileSync('docs/integrations/mongodb.md', 'utf8')
+    const rows = readFileSync('docs/databases/mongodb.md', 'utf8')
       .match(/^\|.*NOT_A_TRANSACTION.*/gm)
       ?.join()
     for (const name of Object.keys(REFUSED)) expect(rows).toContain(name)

@@ -52,7 +52,7 @@ test('an idle worker with a pollMs of a minute pings once a minute, and sends wh
   const { rows } = await counter.query(`
     select sum(calls)::int as all, sum(calls) filter (where query like '%select _1 as one%')::int as pings
     from pg_stat_statements where query !~ 'pg_stat_statements'`)
-  const manual = readFileSync(new URL('../../../../../docs/operate/database.md', import.meta.url), 'utf8')
+  const manual = readFileSync(new URL('../../../../../docs/databases/postgres.md', import.meta.url), 'utf8')
   const stated = Number(/`once\.work\(\{ pollMs: 60_000 \}\)` \| about (\d+) /.exec(manual)?.[1])
   expect(rows[0].pings).toBe(MINUTES)
   expect(rows[0].all / MINUTES).toBeGreaterThan(stated * 0.75)

@@ -175,7 +175,7 @@ export function rightsOf(rows: readonly Row[], schema: string, role: string): Fi
       level: 'warning',
       fact: `The role ${role} owns the tables, or is a superuser.`,
       consequence: 'It can change the audit and the ledger. The rights of other roles were not checked.',
-      cure: 'Give the application a role of its own (docs/operate/database.md), and run doctor with that role.',
+      cure: 'Give the application a role of its own (docs/databases/postgres.md), and run doctor with that role.',
     })
   }
   return found
