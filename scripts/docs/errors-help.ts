@@ -151,7 +151,7 @@ Or the handler has left the path that it took after [a failed step](payments/ref
 
 **What to do.** For jobs, raise \`version\`, and give the former version [both handlers](jobs/deploys.md#if-you-forgot-the-version), as in
 \`earlier: { 1: [handler, former] }\`. Otherwise deploy the former code until its operations are finished. If steps run in parallel, set
-\`unordered: true\`. If only [a request has changed](payments/refunds.md#changed-requests),
+\`unordered: true\`. If only [a request has changed](jobs/deploys.md#changed-requests),
 \`redrive --accept-changed\` lets the operation continue, and \`cancel\` ends it and runs its refunds.`,
 
   RESPONSE_NOT_STORABLE: `

@@ -98,6 +98,16 @@ export interface RouteOptions<Req> extends LateRepeatOptions {
   /**
    * `atomic` (default): the handler runs in one database transaction. `run`: it works in steps and may call other
    * services; a retry continues after the last completed step.
+   *
+   * @remarks
+   * With `run`, a 2xx body without `Content-Length` is streamed while steps go on, and ends cleanly only after the outcome is stored.
+   * With `atomic`, a stream is held until the commit.
+   * - A stream has ten minutes unless you set `timeoutMs`. Its body is kept in memory, so a slow caller holds up no call.
+   * - Return or pipe the stream before its first step ends. Inside a step, pipe with `{ end: false }`, because the response finishes only
+   *   after its steps. A timer may write comments of server-sent events, such as a heartbeat.
+   * - A retry gets RESULT_UNAVAILABLE if it needs bytes that could not be stored: with `keepResponse: false`, behind a compression inside
+   *   the guard, or if parallel steps have written to a web stream.
+   * - A serverless host may freeze the process when the caller leaves. The retry then continues after the lease has ended.
    */
   readonly mode?: 'atomic' | 'run' | undefined
   /** Lease, version and limits of a route with `mode: 'run'`. */
@@ -169,7 +179,15 @@ export interface RouteOptions<Req> extends LateRepeatOptions {
   readonly whenInProgress?: 'reject' | 'wait' | 'accept' | undefined
   /** How long a retry waits, milliseconds. Default 10_000; 1 to 300_000. */
   readonly waitMs?: number | undefined
-  /** Path at which `operationStatus` is mounted, for example `/operations`. Required with `whenInProgress: 'accept'`, and if the handler calls `accept`. */
+  /**
+   * Path at which `operationStatus` is mounted, for example `/operations`. Required with `whenInProgress: 'accept'`, and if the handler calls `accept`.
+   *
+   * @remarks
+   * With `Accept: text/event-stream`, the status URL of an accepted job sends the events of `kind.follow`. The data of `output` and
+   * `reset` is `{ step, value }`, and that of `end` is the usual status. While the job runs, `authorizeReplay` gets the state
+   * `succeeded`. A connection ends after 15 seconds and at `once.close()`; the caller resumes with `Last-Event-ID`, and its rights are
+   * checked again. If the job waits for a person, the last event is `status`.
+   */
   readonly statusPath?: string | undefined
   /** Status for a key that was used with another request. Default 422. */
   readonly mismatchStatus?: 422 | 409 | undefined

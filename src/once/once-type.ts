@@ -138,6 +138,15 @@ export interface LiveOnce<Tx> {
    * Defines a kind that gives payments back, for `undo` and `whenUnused`. Each payment has one job, whose payload is `{ id }`.
    * If the provider refuses the refund, the job is parked.
    *
+   * @remarks
+   * The kind needs the same store as the paying operation, a longer `retentionMs`, and `encryption` if that operation has it. It needs
+   * `perTenant: true` if the paying kind has a `scope`, and must not have it if that kind has only a `key`. Otherwise `undo` and
+   * `whenUnused` throw a `TypeError`.
+   * `undo` starts the job even if nothing was paid, so the handler may end after it has only looked at the payment. The payment is listed
+   * for a person if the job ends without a refund that was due, or refunds less than `facts.amount`. `deliver` knows no amount, so let the
+   * handler ask the provider for it.
+   * A job without any call is trusted, so one that credits a wallet should read the amount in its transaction.
+   *
    * @throws {TypeError} A wrong option.
    */
   defineRefund<Result, PerTenant extends boolean = false, Tenant = string>(
@@ -151,6 +160,11 @@ export interface LiveOnce<Tx> {
    * and returns what is left. It returns early if nothing more becomes due in time. Inside a guarded transaction it begins after the
    * commit, so do not await it there. Calls may overlap.
    *
+   * @remarks
+   * With `forMs: 50_000`, jobs start during the first 34 seconds. Running ones get twelve more, and begin no call to a provider after the
+   * first five of those. A handler that ignores its aborted signal can commit nothing. From the third stop in a row without a finished
+   * step or chunk, each stop counts as a failure of the job. A listener's handler fails as soon as it is too long for a whole call.
+   *
    * @throws {OnceError} SCHEMA_MISSING; STORE_UNAVAILABLE if the database does not answer at the end.
    * @example
    * const left = await once.work({ forMs: 50_000 })
@@ -159,6 +173,11 @@ export interface LiveOnce<Tx> {
   /**
    * Runs the jobs of every kind, all schedules, and the retries of failed webhook events, also those that are defined later.
    * It leaves out a kind while a worker or listener of this `once` runs it. A second call returns the same object.
+   *
+   * @remarks
+   * It resolves after the due ticks are stored, so a short-lived process can await `drain()` and then `once.close()`. It leaves out a
+   * schedule whose `start` or `stop` you call. The first call rejects if a kind or schedule is defined twice. After it, a definition
+   * replaces the earlier one, as a hot reload needs.
    *
    * @throws {OnceError} Errors that waiting cannot solve, such as SCHEMA_MISSING. Then nothing runs, and you can call it again.
    * @example
@@ -171,6 +190,14 @@ export interface LiveOnce<Tx> {
    * Starts one job of `kind` for each tick of a schedule. Run it in every process: each tick still gets one job. Ticks
    * follow the clock of the database.
    *
+   * @remarks
+   * `once.work` starts it; without a worker, call its `start()`. If a tick was missed before its times were changed, `catchUp` applies to
+   * the new times from that tick on. All schedules of one `createOnce` together use at most two connections.
+   *
+   * A schedule with the name and scope of another one, but with another kind, waits and is listed as `schedule-shared`. It begins after
+   * the processes with the former kind have stopped, or 30 seconds after their crash. It then starts the ticks of that time, or only the
+   * latest with `overlap: 'skip'` or `'replace'`.
+   *
    * @throws {TypeError} An invalid name, cron expression or time zone, or an option out of range.
    */
   schedule<Payload>(name: string, options: SchedulerOptions<Tx, Payload>): Scheduler
@@ -181,6 +208,9 @@ export interface LiveOnce<Tx> {
    *
    * Chunks of one stream commit one after the other, whichever process runs them. `work` may start more than once for a
    * chunk.
+   *
+   * @remarks
+   * A position may have 64 KiB.
    *
    * @throws {OnceError} The errors of `transaction`; OPERATION_IN_PROGRESS while another process works on this stream.
    */
@@ -254,6 +284,10 @@ export interface LiveOnce<Tx> {
   /**
    * Calls `listener` with the events of all parts. It changes neither warnings nor `onEvent` callbacks. If it throws, that is
    * reported once, and the work continues.
+   *
+   * @remarks
+   * The same events go to the channel `effectively-once` of `node:diagnostics_channel`. If a subscriber of that channel throws,
+   * Node.js raises an uncaught exception. A crash loses events, so never use them for bookkeeping.
    *
    * @returns A function that unsubscribes.
    */

@@ -27,7 +27,13 @@ export type InputOf<Schema, Otherwise> = Schema extends StandardSchema<infer Inp
 
 const BRAND = Symbol.for('effectively-once.InvalidPayload')
 
-/** The `schema` of a kind has refused a payload. The message names fields, and no values. */
+/**
+ * The `schema` of a kind has refused a payload. The message names fields, and no values.
+ *
+ * @remarks
+ * It names up to three fields, such as `lines.*.cents`. A `*` stands for an index, or a name that is not in the schema. In a route, catch
+ * this error to respond with 400.
+ */
 export class InvalidPayload extends TypeError {
   override readonly name = 'InvalidPayload'
   /** From `startMany`: the position of the job, from 0. */

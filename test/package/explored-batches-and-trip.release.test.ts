@@ -18,7 +18,7 @@ vi.setConfig({ testTimeout: 1_200_000 })
 const { faultsMax } = EXPLORED
 const DAY = 86_400_000
 
-test('batches.md: each click is stored once', async () => {
+test('many-jobs.md: each click is stored once', async () => {
   const open = block('docs/jobs/many-jobs.md', 'click.store', 'click')
   await builtExplore({
     faultsMax,
@@ -34,7 +34,7 @@ test('batches.md: each click is stored once', async () => {
   })
 })
 
-test('children.md: all travellers pay for a trip, or none', async () => {
+test('many-jobs.md: all travellers pay for a trip, or none', async () => {
   const open = block('docs/jobs/many-jobs.md', 'trip.book', 'trip')
   await builtExplore({
     ...EXPLORED,

@@ -20,7 +20,7 @@ function noting<Payload>(textOf: (payload: Payload) => unknown) {
     )
 }
 
-test('children.md: the parent counts the statements that were made', async () => {
+test('many-jobs.md: the parent counts the statements that were made', async () => {
   const open = block('docs/jobs/many-jobs.md', 'statements.monthly', 'monthly')
   const accountsOf = (month: string) => [1, 2].map((customer) => ({ month, customer }))
   const render = ({ customer }: Shop) => (customer === 1 ? 'sent' : core.rejected('CLOSED'))
@@ -32,7 +32,7 @@ test('children.md: the parent counts the statements that were made', async () =>
   })
 })
 
-test('children.md: a report is announced only after it was made', async () => {
+test('many-jobs.md: a report is announced only after it was made', async () => {
   const open = block('docs/jobs/many-jobs.md', 'report.announce', 'announce')
   await builtExplore({
     faultsMax,
@@ -56,7 +56,7 @@ test('children.md: a report is announced only after it was made', async () => {
   })
 })
 
-test('children.md: a job polls until the export has ended, also after an error', async () => {
+test('many-jobs.md: a job polls until the export has ended, also after an error', async () => {
   const poll = block('docs/jobs/many-jobs.md', "'exported'", 'file')
   await builtExplore({
     faultsMax,
@@ -76,7 +76,7 @@ test('children.md: a job polls until the export has ended, also after an error',
   })
 })
 
-test('recipes.md: an express order overtakes, and gets one receipt although it is added to both kinds', async () => {
+test('jobs.md: an express order overtakes, and gets one receipt although it is added to both kinds', async () => {
   const open = block('docs/jobs/jobs.md', 'receipt.urgent', 'addReceipt')
   const waiting = Array.from({ length: 10 }, (_, at) => ({ id: `usual-${at}`, isExpress: false }))
   await builtExplore({
@@ -98,8 +98,8 @@ test('recipes.md: an express order overtakes, and gets one receipt although it i
   })
 })
 
-test('recipes.md: the job gets the decision whose sender was told so', async () => {
-  const open = block('docs/jobs/jobs.md', 'const DECISION', 'expense, decide')
+test('waits.md: the job gets the decision whose sender was told so', async () => {
+  const open = block('docs/jobs/waits.md', 'const DECISION', 'expense, decide')
   const decides = (value: string) => (shop: Shop) =>
     shop.once.transaction({ scope: 'people', key: value, payload: null }, async ({ tx }: Shop) => {
       if (['delivered', 'early'].includes(await shop.decide('7', value)))
@@ -119,7 +119,7 @@ test('recipes.md: the job gets the decision whose sender was told so', async () 
   })
 })
 
-test('recipes.md: three changes in a row give one reminder, and a later change is not lost', async () => {
+test('jobs.md: three changes in a row give one reminder, and a later change is not lost', async () => {
   const open = block('docs/jobs/jobs.md', 'cart.remind', 'onChange')
   await builtExplore({
     tables,

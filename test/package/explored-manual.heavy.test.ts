@@ -49,9 +49,9 @@ const paidFor = (rows: string) => async (end: End) => {
 const ORDERS =
   'create table orders (id serial primary key, cents int, charge text, attempt int default 1, declined bool)'
 
-test('service.md: an order is placed and paid once', async () => {
+test('service.ts: an order is placed and paid once', async () => {
   const define = block('docs/jobs/steps.md', 'const payment = once.define', 'payment')
-  const route = block('docs/start/first-job.md', "app.post('/orders'", 'app, kinds: [payment]')
+  const route = block('examples/snippets/service.ts#route', "app.post('/orders'", 'app, kinds: [payment]')
   await builtExplore({
     ...EXPLORED,
     tables: ORDERS,
@@ -66,7 +66,7 @@ test('service.md: an order is placed and paid once', async () => {
   })
 })
 
-test.for(firstInCi(1, ['free', 'taken']))('compensation.md: the card, the ledger and a %s seat agree', async (seat) => {
+test.for(firstInCi(1, ['free', 'taken']))('refunds.md: the card, the ledger and a %s seat agree', async (seat) => {
   const open = block('docs/payments/refunds.md', 'async function book(', 'booking')
   await builtExplore({
     ...EXPLORED,
@@ -84,8 +84,8 @@ test.for(firstInCi(1, ['free', 'taken']))('compensation.md: the card, the ledger
 })
 
 if (sized(false, false, true)) {
-  test('effects.md: an invoice is charged and booked once', async () => {
-    const open = block('docs/jobs/steps.md', 'function pay(', 'pay')
+  test('payment.ts: an invoice is charged and booked once', async () => {
+    const open = block('examples/snippets/payment.ts#pay', 'function pay(', 'pay')
     await builtExplore({
       ...EXPLORED,
       tables: 'create table invoices (id text, charge text)',
@@ -95,7 +95,7 @@ if (sized(false, false, true)) {
     })
   })
 
-  test("reference/effects.md: the shop's own key charges once", async () => {
+  test("own-key.ts: the shop's own key charges once", async () => {
     const { code } =
       fencesOf(readFileSync('docs/jobs/steps.md', 'utf8')).find((one) => one.code.includes('key: `invoice:')) ??
       {}
@@ -111,7 +111,7 @@ if (sized(false, false, true)) {
     })
   })
 
-  test('finish.md: a route charges while the customer waits', async () => {
+  test('charge-in-a-route.md: a route charges while the customer waits', async () => {
     const open = block('docs/payments/charge-in-a-route.md', "app.post('/orders'", '')
     const app = (given: Given) => open(usual(given))
     await builtExplore({
@@ -154,7 +154,7 @@ if (sized(false, false, true)) {
     })
   })
 
-  test('finish.md: a job finishes the request of a customer who does not ask again after the charge', async () => {
+  test('charge-in-a-route.md: a job finishes the request of a customer who does not ask again after the charge', async () => {
     const open = block('docs/payments/charge-in-a-route.md', 'const checkout = once.define', 'kinds: [checkout]', 'const worker')
     await builtExplore({
       ...EXPLORED,

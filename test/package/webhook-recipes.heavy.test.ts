@@ -94,7 +94,7 @@ test('explored: a merchant gets its webhook under one id, after a redirect and a
     app({ pool, provider: { url } }: Shop) {
       const once = createOnce({ store: postgres(pool) })
       const endpointOf = () => ({ url, secret: `whsec_${btoa('the secret of this test')}` })
-      const notice = declared('docs/jobs/jobs.md', 'notice', { once, endpointOf })
+      const notice = declared('docs/requests/webhooks.md', 'notice', { once, endpointOf })
       return { once, notice, kinds: [notice] }
     },
     start: ({ notice }: Shop) => notice.add({ merchant: 'acme', id: 'sold-7', type: 'order.sold' }),

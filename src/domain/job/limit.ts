@@ -16,24 +16,58 @@ export interface KindLimit<Payload = unknown> {
   /**
    * Kinds with the same name share one limit and one `Retry-After`, so they need the same `perSecond`, `concurrency` and
    * `costPerMinute`. Not with `perScope`.
+   *
+   * @remarks
+   * The job that has been due longest goes next, counting its `headStartMs`. Workers with different kinds keep that order only if their
+   * `pollMs` is below three seconds. Processes with different numbers together stay within the highest ones. During the deploy that adds
+   * the name, old workers count each kind apart, so the provider may get the sum of both limits.
    */
   readonly name?: string | undefined
-  /** Most attempts that begin in any second, evenly spaced; 0.01 to 10_000. */
+  /**
+   * Most attempts that begin in any second, evenly spaced; 0.01 to 10_000.
+   *
+   * @remarks
+   * Claims are 1,060 / `perSecond` milliseconds apart, and idle time allows no burst later. Retries count, and so do jobs that continue
+   * after a wait.
+   */
   readonly perSecond?: number | undefined
-  /** Most jobs that run at the same time; 1 to 1_000. */
+  /**
+   * Most jobs that run at the same time; 1 to 1_000.
+   *
+   * @remarks
+   * A job counts while it has a lease, so the jobs of a dead worker count until `leaseMs` has passed.
+   */
   readonly concurrency?: number | undefined
-  /** Scopes take turns, and at most this many jobs of one scope run at the same time; 1 to 1_000. */
+  /**
+   * Scopes take turns, and at most this many jobs of one scope run at the same time; 1 to 1_000.
+   *
+   * @remarks
+   * A high number gives only the turns. Turns count jobs, not seconds, and hold within one kind. To keep slots for other kinds, also set
+   * the kind's `concurrency`.
+   */
   readonly perScope?: number | undefined
   /**
    * With `perScope`, a provider's `Retry-After` holds back only the job's `scope` (default). Set `kind` if all scopes call
    * the same provider.
    */
   readonly retryAfterHolds?: 'scope' | 'kind' | undefined
-  /** The weight of a job, such as its tokens. It gets the payload as `key` does. Needs `costPerMinute` and `perSecond`. */
+  /**
+   * The weight of a job, such as its tokens. It gets the payload as `key` does. Needs `costPerMinute` and `perSecond`.
+   *
+   * @remarks
+   * A heavy job runs in its turn, and delays those after it, by one minute at most. Jobs that `perSecond` allows within about 40 ms may
+   * begin together. Every attempt pays the whole weight, also after a wait, so start a job for each call. A cancelled job pays nothing.
+   * If this function throws or does not return a finite number from 0, the start fails.
+   */
   readonly cost?: ((payload: Payload) => number) | undefined
   /** The sum of `cost` for the attempts that begin in a minute, evenly spaced; 1 to 10^12. */
   readonly costPerMinute?: number | undefined
-  /** The names of the calls that go to another provider, such as a fallback. Their `Retry-After` holds back no other job. */
+  /**
+   * The names of the calls that go to another provider, such as a fallback. Their `Retry-After` holds back no other job.
+   *
+   * @remarks
+   * `fallback` also covers `fallback:7`, and the repeats of that name in a loop.
+   */
   readonly otherCalls?: readonly string[] | undefined
 }
 

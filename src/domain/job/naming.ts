@@ -28,7 +28,14 @@ export interface NamingOptions<Payload> {
   readonly key?: ((payload: Payload) => JobKey) | undefined
   /** Returns the tenant of a job of `add`. The job's scope is the tenant followed by the kind's name. Default: the name alone. */
   readonly scope?: ((payload: Payload) => ScopeInput) | undefined
-  /** In place of `scope`, for a kind that moves from `start` to `add`: the scope that `start` got, or a function that returns it. */
+  /**
+   * In place of `scope`, for a kind that moves from `start` to `add`: the scope that `start` got, or a function that returns it.
+   *
+   * @remarks
+   * Kinds with the same `exactScope` share their keys, and `cancel` of either kind reaches the job. Signals, limits and pauses still
+   * apply to each kind by itself. With a function, name a job by `{ scope, key }`. A schedule, a listener and `accept` name their jobs
+   * themselves, and ignore `key`, `scope` and `exactScope`.
+   */
   readonly exactScope?: ScopeInput | ((payload: Payload) => ScopeInput) | undefined
 }
 

@@ -4,6 +4,7 @@ import express from 'express'
 import type pg from 'pg'
 import ts from 'typescript'
 import { expect } from 'vitest'
+import { withExtracts } from '../../../scripts/docs/extracts.ts'
 import { fencesOf } from '../../../scripts/docs/markdown.ts'
 import type { ExploredEnd, FakeProvider } from '../../../tools/testing/index.ts'
 import { builtTesting } from '../built-explore.ts'
@@ -24,10 +25,12 @@ export const AsyncFunction = (async () => {}).constructor as FunctionConstructor
 /**
  * The block of a page that contains `from`, as a function. It gets the names that the block uses, and returns `names`.
  *
+ * @param page - A page, or a region of an example that no page shows, as `examples/pay.ts#charge`.
  * @param until - The block is cut here, and begins at `from`.
  */
 export function block(page: string, from: string, names: string, until?: string): (uses: object) => Promise<Shop> {
-  const { code = '' } = fencesOf(readFileSync(page, 'utf8')).find((fence) => fence.code.includes(from)) ?? {}
+  const text = page.endsWith('.md') ? readFileSync(page, 'utf8') : withExtracts(`\`\`\`ts ${page}\n\`\`\`\n`)
+  const { code = '' } = fencesOf(text).find((fence) => fence.code.includes(from)) ?? {}
   expect(code, `${page} has "${from}"`).toContain(until ?? from)
   const part = until === undefined ? code : code.slice(code.indexOf(from), code.indexOf(until, code.indexOf(from)))
   const { outputText } = ts.transpileModule(part, { compilerOptions: { target: ts.ScriptTarget.ESNext } })

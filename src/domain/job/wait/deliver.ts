@@ -21,6 +21,14 @@ export interface Deliveries<Tx> {
    * Gives a payment to the job's `op.waitFor` of this name, as `{ id }`. If the job will never use it, this starts the kind that
    * `whenUnused` names, once for each id. Inside a guarded transaction it commits or rolls back with that transaction.
    *
+   * @remarks
+   * After it has returned, the payment is used, refunded, or listed for a person. It is listed if the job:
+   * - succeeds without its wait, or after a time-out with `keepOpen`;
+   * - is ended by an operator's `resolve`, or has itself called a provider for a refund, because the payment may be refunded already;
+   * - leaves it to a refund job that refunds nothing.
+   *
+   * A job that books a late payment instead of refunding it, as dunning does, uses `signal`.
+   *
    * @throws {Error} The payment is neither with the job nor with a refund job. Let the provider repeat its webhook.
    * @throws {TypeError} `whenUnused` lacks this name.
    */

@@ -25,6 +25,13 @@ export interface Signals<Tx, Reference = JobName> {
    * Gives `value`, up to 64 KiB of JSON, to the job's `op.waitFor` of this name. The first value is final. Inside a guarded
    * transaction it commits or rolls back with that transaction, like `start`.
    *
+   * @remarks
+   * A job accepts at most 1,000 signals. A signal after the deadline wins if no worker has stored the time-out yet. While a job
+   * compensates, a signal for a wait that it never reached gets `early`, and is listed unless a compensation waits for it.
+   *
+   * The signal locks the job until you commit, so a later write to a row that a running step has locked causes a deadlock and a retry.
+   * While the package's tables are small, `serializable` senders run one at a time from their signal to their commit.
+   *
    * @throws {OnceError} OPERATION_IN_PROGRESS if the job stays locked; STORE_UNAVAILABLE; COMMIT_UNRESOLVED. Repeat it then.
    */
   signal<T = unknown>(job: Reference, name: SignalName<T>, value: Given<T>): Promise<SignalAnswer>
