@@ -97,8 +97,7 @@ if (sized(false, false, true)) {
 
   test("own-key.ts: the shop's own key charges once", async () => {
     const { code } =
-      fencesOf(readFileSync('docs/jobs/steps.md', 'utf8')).find((one) => one.code.includes('key: `invoice:')) ??
-      {}
+      fencesOf(readFileSync('docs/jobs/steps.md', 'utf8')).find((one) => one.code.includes('key: `invoice:')) ?? {}
     const charge = new AsyncFunction('op', 'invoice', 'createCharge', `${code}`)
     await builtExplore({
       ...EXPLORED,
@@ -155,7 +154,12 @@ if (sized(false, false, true)) {
   })
 
   test('charge-in-a-route.md: a job finishes the request of a customer who does not ask again after the charge', async () => {
-    const open = block('docs/payments/charge-in-a-route.md', 'const checkout = once.define', 'kinds: [checkout]', 'const worker')
+    const open = block(
+      'docs/payments/charge-in-a-route.md',
+      'const checkout = once.define',
+      'kinds: [checkout]',
+      'const worker',
+    )
     await builtExplore({
       ...EXPLORED,
       tables: ORDERS,

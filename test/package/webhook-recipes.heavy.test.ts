@@ -27,8 +27,7 @@ function declared(page: string, name: string, uses: object): Shop {
   return new Compiled(...Object.keys(all), body)(...Object.values(all))
 }
 
-const fetched = (fetchPayment: () => unknown) =>
-  declared('docs/reference/extend.md', 'payments', { fetchPayment })
+const fetched = (fetchPayment: () => unknown) => declared('docs/reference/extend.md', 'payments', { fetchPayment })
 const idPost = () => new Request('http://127.0.0.1/', { method: 'POST', body: new URLSearchParams({ id: 'tr_1' }) })
 const paid = (_embedded?: object) => ({ id: 'tr_1', status: 'paid', _embedded })
 const REVERSED = { id: 'chb_1', reversedAt: '2026-05-01T10:00:00+00:00' }
