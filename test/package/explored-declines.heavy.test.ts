@@ -42,7 +42,7 @@ function optionsOf(code: string) {
   }
 }
 
-test('reference/effects.md: a renewal is booked once, unless it is declined', async () => {
+test('steps.md: a renewal is booked once, unless it is declined', async () => {
   await builtExplore(optionsOf(BLOCK))
 })
 

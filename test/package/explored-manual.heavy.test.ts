@@ -3,6 +3,7 @@ import { once as event } from 'node:events'
 import { readFileSync } from 'node:fs'
 import express from 'express'
 import { expect, test, vi } from 'vitest'
+import { withExtracts } from '../../scripts/docs/extracts.ts'
 import { fencesOf } from '../../scripts/docs/markdown.ts'
 import type { FakeProvider } from '../../tools/testing/index.ts'
 import { builtExplore } from '../support/built-explore.ts'
@@ -96,8 +97,8 @@ if (sized(false, false, true)) {
   })
 
   test("own-key.ts: the shop's own key charges once", async () => {
-    const { code } =
-      fencesOf(readFileSync('docs/jobs/steps.md', 'utf8')).find((one) => one.code.includes('key: `invoice:')) ?? {}
+    const { code } = fencesOf(withExtracts('```ts examples/snippets/own-key.ts#effect\n```\n'))[0] ?? {}
+    expect(code).toContain('key: `invoice:')
     const charge = new AsyncFunction('op', 'invoice', 'createCharge', `${code}`)
     await builtExplore({
       ...EXPLORED,

@@ -72,6 +72,9 @@ export interface LedgerInTransaction {
    * transactions that call `hold` for the same accounts wait. Works in READ COMMITTED only; on higher levels the
    * balance may be out of date.
    *
+   * @remarks
+   * Under REPEATABLE READ it throws. SERIALIZABLE is safe only if all transactions that post use it.
+   *
    * @throws {OnceError} `TOO_BUSY`: an account was not free within 10 s (or your `lock_timeout`).
    */
   hold(...accounts: readonly string[]): Promise<void>
@@ -82,6 +85,10 @@ export interface AsOf {
   /**
    * Include only entries that were recorded up to this time, by the clock of the database. It must be in the past. A
    * text needs a time zone and may have microseconds, like `recordedAt`; a Date has milliseconds.
+   *
+   * @remarks
+   * If the database's clock is set back, a new entry never gets an earlier time than the newest entry. A past balance can then change in one
+   * case: you read it before the clock went back, for an instant after that newest entry.
    */
   readonly asOf?: Instant | undefined
   readonly signal?: AbortSignal | undefined
@@ -91,6 +98,11 @@ export interface Ledger {
   /**
    * Posts an entry once, in its own transaction or in the guarded transaction of the same pool around the caller. It is safe to
    * repeat the call after an error. See {@link LedgerInTransaction.post}.
+   *
+   * @remarks
+   * In a guarded transaction it throws while a cursor is open, or if the transaction's mode or role forbids the write.
+   * An entry takes one round trip and about 150 bytes, plus 150 for each movement. You can read the tables `ledger_entry` and
+   * `ledger_movement` with SQL.
    */
   post(entry: NewEntry): Promise<Posted>
   /** Reverses an entry once, in the same transaction as `post`. See {@link LedgerInTransaction.reverse}. */

@@ -2,7 +2,7 @@
  * Proof verdict: what a proof about an effect leads to. The proof comes from a webhook, an operator or a late answer.
  *
  * No proof replaces an effect's answer. A call that was applied but cannot become that answer is listed as unaccounted,
- * because it may have moved money (I11). docs/jobs/steps.md shows the table.
+ * because it may have moved money (I11). ../effect/README.md shows the table.
  *
  * @module
  */

@@ -14,7 +14,13 @@ export interface RefundKind {
 
 /** `undo` is no member of `EffectOptions`, because it makes demands on the other options. */
 export interface AllEffectOptions<Request, Result> extends EffectOptions<Request, Result> {
-  /** If the operation is rejected after this call, starts this refund kind for the `id` of the stored result. Default none. */
+  /**
+   * If the operation is rejected after this call, starts this refund kind for the `id` of the stored result. Default none.
+   *
+   * @remarks
+   * The compiler allows it only if the stored result has an `id`. The type `EffectOptions` hides what `keep` returns, so write `satisfies
+   * EffectOptions<…>` after options that you spread. If the id is missing anyway, the operation is parked when it compensates.
+   */
   readonly undo?: RefundKind | undefined
 }
 

@@ -17,6 +17,12 @@ export interface FactFields {
   /**
    * Which way the money moves. `in`: to you, as with a charge. `out`: to a third party, such as a seller. `refund`: back to its
    * payer. `reversal`: back to you from a third party. Default none; state it for every call that moves money.
+   *
+   * @remarks
+   * It needs no amount. In JavaScript, a call with an amount and no direction fails before it is sent, and its job is retried until a deploy
+   * declares one. The direction in the code wins over the stored one, but `compare` has only the stored one.
+   * The refusal of a call that is `out`, `refund` or `reversal` is never a decline. Neither is that of a call `in` inside a refund job or a
+   * compensation, or after its operation has made a call that is `out` or `refund`.
    */
   readonly direction?: 'in' | 'out' | 'refund' | 'reversal' | undefined
 }

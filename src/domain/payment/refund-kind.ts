@@ -12,7 +12,14 @@ import { identify, type ScopeInput, scopeParts } from '../operation/identity.ts'
 import { RETENTION_MAX_MS } from '../retention/bounds.ts'
 
 export interface OwnRefundOptions {
-  /** Each tenant has its own payment ids. The payload is then `{ id, tenant }`. Default false. */
+  /**
+   * Each tenant has its own payment ids. The payload is then `{ id, tenant }`. Default false.
+   *
+   * @remarks
+   * Without it, ids must be unique among all tenants. `tenant` is the result of the paying kind's `scope` or `exactScope`, and a list if
+   * that has several parts. For a route, `once.run` or a job of `start`, it is the first part of their scope. The handler gets it as the
+   * first start has spelled it, so compare `String(tenant)`.
+   */
   readonly perTenant?: boolean | undefined
   /** How long a payment is known to be refunded, milliseconds. Default 365 days; 1 to 10 years. */
   readonly retentionMs?: number | undefined
