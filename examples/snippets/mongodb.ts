@@ -1,3 +1,4 @@
+// #region route
 import { createOnce } from 'effectively-once'
 import { idempotency } from 'effectively-once/express'
 import { joinMongoose, mongodb } from 'effectively-once/mongodb'
@@ -19,6 +20,7 @@ app.post('/orders', express.json(), guard, async (req, res) => {
   await Stock.updateOne({ sku }, { $inc: { sold: 1 } }, { upsert: true })
   res.status(201).json(await Order.create({ sku }))
 })
+// #endregion
 const port = Number(process.env.PORT ?? 3000)
 const server = app.listen(port, '127.0.0.1')
 

@@ -224,7 +224,7 @@ or the functions differ, an installed package was changed: install it again.`,
 **Cause.** The pool is connected to a standby, to a server that is read-only after a failover, or with a role that has
 \`default_transaction_read_only\`.
 
-**What to do.** After a [fail-over](databases/postgres.md#fail-overs), do nothing: the connection is replaced, and a retry succeeds. If
+**What to do.** After a [fail-over](operate/restore.md#fail-overs), do nothing: the connection is replaced, and a retry succeeds. If
 the error lasts, connect to the primary. This query must return \`f\`:
 
 \`\`\`sh

@@ -31,7 +31,7 @@ function diffLine(line: string): string {
 }
 
 /** The text of a file, or of one region of it, without the markers of regions. */
-function extractOf(source: string, text: string, region: string | undefined): string {
+export function extractOf(source: string, text: string, region: string | undefined): string {
   const lines: string[] = []
   const open: (string | undefined)[] = []
   let found = region === undefined

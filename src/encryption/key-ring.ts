@@ -11,6 +11,21 @@ import { booleanOption } from '../shared/options.ts'
 /**
  * Keys that stored data is encrypted with. Rotate: add a key, make it current, and keep the old one as long as data that was
  * written with it is read (docs/operate/data.md).
+ *
+ * @remarks
+ * With encryption, `once.statement` takes four round trips instead of one, because its rows pass through your process.
+ *
+ * Hashes and links stay readable: the links of an operation, short hashes of the scopes and messages that have caused a job, and the
+ * counts of repeats. A call stores short hashes of its reference and of the provider's id. Without the key, these show only which
+ * calls have the same reference or id, and `erase` removes them.
+ *
+ * A wrong key under the right id counts as missing. In a process that lacks a key:
+ *
+ * - a relay leaves its lanes, and checks again every 10 seconds. `drain()` throws, and the command `relay` exits with 1;
+ * - a consumer treats a duplicate as a mismatch;
+ * - `resolve` with a result, `finish`, `show --data`, `compare`, the filter `--error`, and `erase` by header, field or ordering key
+ *   fail with SECRET_MISSING;
+ * - `list` and `show` print the key's id in place of an error text. `redrive`, `discard`, `undo` and `purge` work.
  */
 export interface EncryptionKeys {
   /** Id of the key for new records. */
@@ -20,6 +35,9 @@ export interface EncryptionKeys {
   /**
    * Refuse stored data that is not encrypted, so that it cannot be replaced in the table without a key. Set this after
    * everything that was stored before the encryption has expired. Default false.
+   *
+   * @remarks
+   * Reading a plain outcome then fails with RESULT_UNAVAILABLE, and a plain message is quarantined.
    */
   readonly refusePlain?: boolean | undefined
 }

@@ -26,7 +26,17 @@ import { decryptText, isEncrypted, keyMissing, opens } from '../../encryption/te
 import { isOnceError } from '../../shared/errors.ts'
 import { describe, refuseUnknownOptions } from '../../shared/options.ts'
 
-/** One way in which messages name a customer. Values are compared as text, so `42` matches `"42"`. */
+/**
+ * One way in which messages name a customer. Values are compared as text, so `42` matches `"42"`.
+ *
+ * @remarks
+ * A match also selects the job that a listener has started for the message, and the result that a consumer has stored for it. For
+ * that, both keep digests of the message's values. The fields of a body get digests only if `createOnce` has `secrets` or
+ * `encryption`, and the body is uncompressed and at most 64 KiB. Otherwise `erase` looks for the same field in the stored result,
+ * which may not have it. So prefer a header.
+ *
+ * A job whose message had no digests, or whose batch had over 500 values, is listed as `unmatched`.
+ */
 export type MessageMatch =
   | { readonly orderingKey: string }
   | { readonly messageId: string }

@@ -23,7 +23,14 @@ import { ERASE_OPTIONS, type EraseOptions } from './options.ts'
 
 /** Whose data to erase. It needs `scope` or `id`, `messages`, or both. */
 export interface EraseReference {
-  /** The operations, requests and jobs whose scope begins with these parts: `'acme'` includes `['acme', 'POST /orders']`. */
+  /**
+   * The operations, requests and jobs whose scope begins with these parts: `'acme'` includes `['acme', 'POST /orders']`.
+   *
+   * @remarks
+   * A route's scope is its option `scope`, followed by the route. A webhook's scope is its option `scope`, followed by a part such as
+   * `webhook:stripe`, and its key is the event's id. A scope that names a route, without `key`, selects the jobs that a request has
+   * accepted only until the request's record is purged.
+   */
   readonly scope?: ScopeInput | undefined
   /** Only the operation with this key in that scope: all runs of a `latest` job, a request with the jobs that it accepted, or one event of a webhook. */
   readonly key?: string | undefined

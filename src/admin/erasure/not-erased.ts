@@ -14,7 +14,7 @@ export interface NotErased {
   readonly of: 'operation' | 'outbox' | 'inbox' | 'stream' | 'audit'
   /** As `list` shows it. */
   readonly id: string
-  /** docs/operate/data.md explains each reason. Later releases may add reasons. */
+  /** `next` explains each reason. Later releases may add reasons. */
   readonly reason: OperationLeft | Doubt | 'position' | 'unpublished' | 'waiting' | 'quarantined' | 'unreadable'
   /** A sentence for a person, with commands in backquotes. The wording may improve. */
   readonly next?: string

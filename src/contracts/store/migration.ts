@@ -49,7 +49,13 @@ export interface FunctionsStep {
   readonly sql: string
 }
 
-/** An index that `migrate` builds after the migrations, without blocking writers. The tables work without it. */
+/**
+ * An index that `migrate` builds after the migrations, without blocking writers. The tables work without it.
+ *
+ * @remarks
+ * `create index concurrently` waits for older transactions. If a build fails, the command exits with 1 and `doctor` warns. The next
+ * `migrate` rebuilds an index that was left invalid. Through a pooler or postgres.js, the role's `statement_timeout` limits a build.
+ */
 export interface IndexStep {
   readonly name: string
   readonly sql: string

@@ -14,6 +14,11 @@ export interface LateRepeatOptions {
    * How to treat a key that is older than `retentionMs` and has no record. Its age is known from `madeAt`, or if it is a
    * UUIDv7 or a ULID. `report` (default): run it and warn. `keep`: park it as `expired` until a redrive; a caller that waits
    * gets KEY_EXPIRED. `refuse`: only throw KEY_EXPIRED. `ignore`: run it.
+   *
+   * @remarks
+   * A key that has only hexadecimal digits counts as neither a UUIDv7 nor a ULID. The check allows for a sender whose clock is up to
+   * five minutes ahead, or a hundredth of the retention if that is less. Scope and key do not find a parked request or transaction, so
+   * take its id from `list` or from the warning.
    */
   readonly whenExpired?: WhenExpired | undefined
   /**

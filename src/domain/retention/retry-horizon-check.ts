@@ -11,7 +11,17 @@ import { integer, OptionTable, type Settings } from '../../shared/option-table.t
 import type { Reporter } from '../../shared/reporter.ts'
 import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from './bounds.ts'
 
-/** Facts about your senders. An entry point with a `horizonMs` of its own ignores the two times. */
+/**
+ * Facts about your senders. An entry point with a `horizonMs` of its own ignores the two times.
+ *
+ * @remarks
+ * The horizon of a webhook route is at least its provider's `repeatsForMs`. Consumers and listeners add the time that their own
+ * retries can take, and consumers also the queue's delivery limit times its consumer timeout. `once.admin.horizons()` also counts
+ * the age of the oldest quarantined outbox message.
+ *
+ * A single call with a shorter `retentionMs`, such as `once.transaction`, only gets the warning `retention-short`, unless it
+ * contradicts its own `horizonMs`. A queue's own times cause only the warning too.
+ */
 export interface HorizonOptions {
   /**
    * Longest time after which a client sends a request again, milliseconds. For routes, operations and jobs. Default 0; 0 to

@@ -1,4 +1,4 @@
-/** What step 7 of docs/operate/restore.md names. A second database stands for the lost one, and its calls are dated earlier. */
+/** What step 4 of docs/operate/restore.md names. A second database stands for the lost one, and its calls are dated earlier. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -30,6 +30,13 @@ export interface IntentOptions<Job> {
   /**
    * Returns when the work was made, for `whenExpired`. Default: the time in a key that is a UUIDv7 or a ULID, or else the
    * time at which BullMQ or pg-boss got a job that it delivers again.
+   *
+   * @remarks
+   * The time of a pg-boss job is known only with `includeMetadata`. pg-boss does not keep `startAfter`, so return the due time of a
+   * long-delayed job here.
+   *
+   * After `whenExpired: 'keep'` has parked a key, the runner retries for as long as it has the job. pg-boss drops the job after its
+   * own retention, and a Graphile Worker job with a `jobKey` uses up its attempts meanwhile. `refuse` calls `onPoison`.
    */
   readonly timeOf?: ((job: Job) => Date | undefined) | undefined
   /**

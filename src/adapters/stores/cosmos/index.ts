@@ -47,6 +47,18 @@ const TRAITS: StoreTraits = {
 /**
  * Creates the store. It sends nothing before its first use.
  *
+ * @remarks
+ * - A `partition` has at most 2_048 bytes, or 101 if the container was created without large partition keys. An id has at most 1_023
+ *   bytes, without `/`, `\`, `?`, `#`, control characters or a space at its end.
+ * - Leases and retention use the process clock, corrected to within two seconds of the service's.
+ * - Cosmos DB deletes a record an hour after its retention has ended. A stored response stays as long as its record.
+ * - A message with an ordering key costs a consumer up to two more requests, unless it has `orderBy: false`.
+ * - A throttled message occupies one of the consumer's `concurrency` slots while Azure's client repeats its request. To shorten that
+ *   time, lower the client's `connectionPolicy.retryOptions.maxRetryAttemptCount`.
+ * - If the broker does not confirm the messages of one topic, they delay other topics until the relay has parked them.
+ * - While the relay reads old or imported documents, `pending.oldestMs` of its health is the time for which it has been reading.
+ * - Prometheus gets no `queue_*` gauges, and its scrapes cost request units.
+ *
  * @param container - The `Container` of your documents. Records, marks and new messages are written there too.
  * @throws {TypeError} An option is missing, unknown or wrong.
  * @example

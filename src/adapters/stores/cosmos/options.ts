@@ -15,6 +15,14 @@ export interface CosmosOptions {
   /**
    * Names of the consumers whose handler creates a document with the id of the message. That document then carries the
    * mark. Other consumers write a document for each mark.
+   *
+   * @remarks
+   * The mark is the field `effectivelyOnce`. That saves a read and a write, but every repeat starts the handler, and is only
+   * recognised at the first `tx.read` or at the commit.
+   *
+   * Such a mark lasts as long as its document. `tx.patch` keeps it, and so does `tx.replace` after `tx.read`. If a document has the
+   * message's id but no mark, the message counts as a mismatch. That happens after a write that drops the field, and for documents
+   * that you created before you used the package.
    */
   readonly markInDocument?: readonly string[] | undefined
 }

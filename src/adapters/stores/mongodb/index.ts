@@ -23,6 +23,14 @@ export interface MongoOptions {
   /**
    * How long this process may go without a heartbeat before another process rolls its transactions back, milliseconds.
    * Default 5_000; 3_000 to 3_600_000.
+   *
+   * @remarks
+   * A handler that only awaits something slow does not count as dead. Work that blocks the event loop for longer is rolled back once.
+   * The limit of all processes then rises for a while, so that the retry commits. Unguarded writes that wait for a document can stall
+   * the heartbeats too, and living processes then lose their transactions.
+   *
+   * `doctor` lists each transaction that has been idle for 10 seconds as `left-open`, and ends none. To see those of other users, or
+   * behind mongos, it needs the role `clusterMonitor`. It may also report a process that has exited without closing its client.
    */
   readonly deadAfterMs?: number | undefined
   /**
@@ -40,6 +48,21 @@ const OPTIONS = /* @__PURE__ */ new OptionTable<MongoOptions>(() => ({
 
 /**
  * Stores everything in a MongoDB replica set or sharded cluster, through your client.
+ *
+ * @remarks
+ * The store reads from the primary and waits for a majority, whatever the client's options say. It works with the strict Stable API.
+ * For commands outside that API, or if your pool is full, it opens a second client with the same address and user for a while.
+ * Closing your client ends that too.
+ *
+ * - `once.check()` refuses missing indexes and a newer schema, and wrong shard keys if the user may read the database `config`.
+ * - The purge removes expired records; there is no TTL index. A job keeps the last 200 entries of its history.
+ * - `optimistic` saves nothing. If `once.in(session).claim` returns `busy`, your transaction is rolled back.
+ * - If another transaction changes the same job after yours began, `start` conflicts like any other write. Behind mongos it may fail
+ *   with OPERATION_IN_PROGRESS while a chunk moves; retry it.
+ * - If `redrive` or `discard` is interrupted, the message stays in the quarantine. Repeat the command.
+ * - A crash can leave pieces of a message above 8 MB, which `purge` and `erase` remove after an hour. Until then `erase` ends with
+ *   TOO_BUSY.
+ * - Atlas's error 8000 becomes SCHEMA_MISSING and names the role to grant, or STORE_UNAVAILABLE if the space quota is used up.
  *
  * @throws {TypeError} `db` is neither a database of the driver nor a connection of Mongoose, or an option is unknown or out of range.
  * @example

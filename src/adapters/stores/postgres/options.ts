@@ -15,6 +15,13 @@ export interface PostgresOptions {
    * Transactions that this package runs at the same time. Leave a connection for other queries of the application. The default
    * falls by one while a connection listens for events, and by one while another renews leases.
    * Default 9, or one less than the pool's `max` if that is set; 1 to 10_000.
+   *
+   * @remarks
+   * Listening and renewing never lower the default below two. So a pool of three or four may have no spare connection, and a query in
+   * `outside()` can wait half a second. Without a relay, workers listen for notifications only if the pool has at least five
+   * connections.
+   *
+   * Several stores on one pool share one limit, unless you set this option, or give them different values of `acquireTimeoutMs`.
    */
   readonly transactionsMax?: number | undefined
   /**
@@ -27,12 +34,21 @@ export interface PostgresOptions {
   /**
    * Use named prepared statements. They are switched off automatically if a connection pooler does not support them.
    * Default true.
+   *
+   * @remarks
+   * Until the store has noticed such a pooler, a request without a key, or with `gate: 'first-statement'`, can get a 503. Supavisor
+   * allows 100 prepared statements for each connection, so pass false if you give `once.statement` dozens of different SQL texts. Your
+   * own prepared statements need PgBouncer 1.21 with `max_prepared_statements`, or an equivalent.
    */
   readonly preparedStatements?: boolean | undefined
   /**
    * The environment of this process, for example `production`. The database remembers the first name. Relays, consumers,
    * workers and schedules of another environment refuse to use that database, so a copy does not continue the work of its
    * original.
+   *
+   * @remarks
+   * With another name, `once.check()` and the start of a background part fail with WRONG_ENVIRONMENT. Parts that are already running
+   * take no further work; this check costs one statement for each poll.
    */
   readonly environment?: string | undefined
 }

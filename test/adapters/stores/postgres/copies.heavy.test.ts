@@ -15,7 +15,7 @@ import { run } from '../../../../tools/cli/run.ts'
 import { freePort, type PostgresService, startPostgres } from '../../../../tools/services/postgres.ts'
 import { InstalledPostgres, serverAccount } from '../../../../tools/services/postgres-installed.ts'
 import { ADD_EVENT } from '../../../support/database.ts'
-import { blockOf } from '../../../support/pages.ts'
+import { regionOf } from '../../../support/pages.ts'
 import { postgres15 } from '../../../support/services/postgres-15.ts'
 import { ACT, relayOf } from './moves.ts'
 
@@ -172,7 +172,7 @@ describe.skipIf(postgres15 === undefined)('copies', () => {
     await original.worker.drain()
     const copy = shop(await load(original.url, await emptyOn(second)))
     await copy.pool.query(`create role shop_relay login password 'secret'`)
-    await copy.pool.query(blockOf('docs/databases/postgres.md', 'to shop_relay'))
+    await copy.pool.query(regionOf('docs/databases/process-roles.sql', 'relay'))
     const { relay, sent } = await relayOf(shop(copy.url.replace(/\/\/.*@/, '//shop_relay:secret@')).once)
     await relay.start()
     await copy.emit(1)

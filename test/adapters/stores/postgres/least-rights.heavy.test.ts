@@ -12,7 +12,7 @@ import { run } from '../../../../tools/cli/run.ts'
 import { memoryBroker } from '../../../../tools/memory/broker/index.ts'
 import { type PostgresService, startPostgres } from '../../../../tools/services/postgres.ts'
 import { columnsWith } from '../../../support/dump.ts'
-import { blockOf } from '../../../support/pages.ts'
+import { blockOf, regionOf } from '../../../support/pages.ts'
 import { drained, post } from '../../../support/scenes/encrypted-shop.ts'
 
 const PAGE = 'docs/databases/postgres.md'
@@ -125,7 +125,7 @@ beforeAll(async () => {
   await pools.admin.query(blockOf(PAGE, '#roles'))
   for (const role of ['migrate', 'app', 'read']) await pools.admin.query(`alter role shop_${role} password 'secret'`)
   expect(await command('migrate', 'migrate')).toBe(0)
-  await pools.migrate.query(blockOf(PAGE, '#revoke') + blockOf(PAGE, '#reader'))
+  await pools.migrate.query(blockOf(PAGE, '#revoke') + regionOf('docs/databases/read-only.sql', 'reader'))
 
   const once = createOnce({ store: postgres(pools.app, { environment: 'production' }), quiet: true })
   await once.migrate()

@@ -7,10 +7,10 @@ import { createOnce, type Message, type Source, type SubscriptionOptions } from 
 import { memoryBroker } from '../../../../tools/memory/broker/index.ts'
 import { startPostgres } from '../../../../tools/services/postgres.ts'
 import { eventually } from '../../../support/eventually.ts'
-import { blockOf } from '../../../support/pages.ts'
+import { regionOf } from '../../../support/pages.ts'
 import { sampleNow } from '../../../support/process-rows.ts'
 
-const PAGE = 'docs/databases/postgres.md'
+const SCRIPT = 'docs/databases/process-roles.sql'
 const ACT = { actor: 'ann', reason: 'test' }
 const DENIED = { code: '42501' }
 const QUICK = { pollMs: 20, backoff: { minMs: 10, maxMs: 20 }, onEvent() {} }
@@ -23,7 +23,7 @@ await app.migrate()
 await app.check()
 await root.query(`create role shop_relay; create role shop_consumer;
   revoke execute on function effectively_once.lift_sequences from public`)
-await root.query(blockOf(PAGE, '#relay') + blockOf(PAGE, '#consumer'))
+await root.query(regionOf(SCRIPT, 'relay') + regionOf(SCRIPT, 'consumer'))
 
 /** `refusals` also has the errors that the package would hide. */
 function processOf(role: string) {
@@ -145,7 +145,7 @@ test('without the grant for Kafka, a position that it cannot record is a warning
 })
 
 test('with the grant for Kafka, it records the takeover of a partition, and its position', async () => {
-  await root.query(blockOf(PAGE, '#kafka'))
+  await root.query(regionOf(SCRIPT, 'kafka'))
   const { once, end } = processOf('shop_consumer')
   const suspected: unknown[] = []
   const source = logSource(async ({ onPart, positions }) => {

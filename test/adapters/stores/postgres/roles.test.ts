@@ -40,7 +40,7 @@ beforeAll(async () => {
   await admin.end()
   const owner = poolOf('shop_migrate')
   await createOnce({ store: postgres(owner) }).migrate()
-  await owner.query(readFileSync('examples/snippets/read-only.sql', 'utf8'))
+  await owner.query(readFileSync('docs/databases/read-only.sql', 'utf8'))
   await owner.end()
   await root.query('create table orders (ref text); grant select, insert on orders to shop_app')
   app = poolOf('shop_app')

@@ -31,6 +31,10 @@ export interface JoinMongooseOptions {
    * Gives a warning instead of an unhandled rejection if a call that is not awaited fails only because of the guarded
    * transaction. It wraps `process.emit` at the first such error. If any call passes `false`, the filter is off in the whole
    * process. Default true.
+   *
+   * @remarks
+   * Your own errors remain unhandled rejections. If you catch the guard's error and throw your own, set its `cause` to the guard's
+   * error.
    */
   readonly filterRejections?: boolean | undefined
 }
@@ -54,6 +58,20 @@ const joinedClasses = /* @__PURE__ */ processWide('joined mongoose', () => new W
 /**
  * Makes Mongoose's models write in the guarded transaction around them, without a `session` option. Sessions and transactions
  * that the code starts there join it too. Elsewhere, in `outside` and on other clients, Mongoose works as before.
+ *
+ * @remarks
+ * For a connection of `createConnection`, call `joinMongoose(mongoose)` and pass that connection to `mongodb`. Reach other databases
+ * with its `useDb`. Without `joinMongoose`, pass `mongoose.connection` to `mongodb`, and `{ session: tx.session }` to every call.
+ *
+ * In guarded work:
+ *
+ * - `session: null` joins too, and parallel calls run one after the other.
+ * - The transaction's read preference, read concern and write concern replace those of a call.
+ * - A transaction of yours that is open at a successful response gets one second to end. If it has written, the work then fails with
+ *   NOT_A_TRANSACTION.
+ * - A write after an error response, a cursor that is read after the response, and a write in a session from `getClient()` or from
+ *   before the handler fail with NOT_A_TRANSACTION.
+ * - `estimatedDocumentCount` and changes of collections and indexes do not join.
  *
  * @returns `mongoose.connection`, which may connect later.
  * @throws {TypeError} `mongoose` is not Mongoose's default export, is older than version 7, or has collections that cannot join.

@@ -20,6 +20,10 @@ import { isDataSource, joinTypeOrm } from './typeorm.ts'
  * Makes Prisma 7, TypeORM, Sequelize, Knex or MikroORM work in the transaction of the guarded request, message or step. Call it
  * once, where you create the library's object. Drizzle, Kysely and Prisma 8 do not need it: they take the guarded pool itself.
  *
+ * @remarks
+ * To check the library, it makes Knex, MikroORM, Sequelize or TypeORM ask for a connection, and fails that call. A tracer may see
+ * the failed call. If the library gets its connection elsewhere, guarded work on that pool fails with NOT_A_TRANSACTION.
+ *
  * @param library - A `PrismaClient` on `new PrismaPg(pool)`, a `DataSource`, or an instance of Sequelize, Knex or MikroORM.
  * @param pool - The result of `guardedPool()` that you also pass to `postgres()`.
  * @returns `library` itself.

@@ -5,6 +5,18 @@
 revoke insert, update, delete on effectively_once.migration, effectively_once.secret from shop_app;
 -- #endregion
 
+-- The role shop_read is for dashboards and support. It reads states, times and names, and also scopes, ordering keys, ids,
+-- provider keys, and the positions of `once.chunk` and of schedules. It cannot read payloads, results, idempotency keys or
+-- error texts, nor tables that later releases add.
+--
+-- With it, a process can read the Prometheus gauges, and you can run `doctor --accept rights`, `list` and the searches of `show`.
+-- `list` then leaves out:
+--   * idempotency keys, the reasons of operations, error texts, and the histories of attempts;
+--   * transactions of other roles, unless they block something;
+--   * jobs that are stuck only because of SECRET_MISSING.
+--
+-- The other commands fail. They and `doctor` then suggest a GRANT: do not run it. Also give the role neither pg_read_all_data,
+-- nor pg_monitor, which shows the SQL of other sessions.
 -- #region reader
 set search_path = effectively_once;
 grant usage on schema effectively_once to shop_read;

@@ -1,5 +1,11 @@
 -- Roles for a process that is only a relay, and for one that is only a consumer. Create them as an administrator, and run
--- this as the owner of the tables.
+-- the parts that you need as the owner of the tables.
+--
+-- * Give such a process `purge: false`, and let another process purge.
+-- * Listeners, jobs, `once.transaction`, the gauges and the commands need the rights of shop_app. So does a consumer that adds
+--   events for Debezium.
+-- * If you name the `environment`, start a process with shop_app first, so that it stores the name.
+-- * After each upgrade, compare your grants with this file. `doctor` cannot do that, because it expects the rights of shop_app.
 
 -- #region relay
 set search_path = effectively_once;
@@ -28,6 +34,8 @@ grant insert on outbox to shop_consumer; -- if its handlers add events
 reset search_path;
 -- #endregion
 
+-- Only on Kafka, where a consumer records each takeover of a partition as an operation. This grant lets it read the outcomes of
+-- all operations.
 -- #region kafka
 grant select, insert, update, delete on effectively_once.operation to shop_consumer;
 -- #endregion
