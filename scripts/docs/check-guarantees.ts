@@ -8,7 +8,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { type Claim, idsOf, readClaims } from './claims.ts'
 
-const EXPLAINING = ['docs/reference/guarantees.md', 'docs/reference/guarantees.md', 'scripts/docs/requirements.md']
+const EXPLAINING = ['docs/reference/guarantees.md', 'SECURITY.md', 'scripts/docs/requirements.md']
 const EVIDENCE = '.tmp/evidence.md'
 const HEADING = /^#+ (I\d+) /gm
 const CELL = /\| *((?:(?:I|R|B|SC|T)\d+(?:, )?)+) *(?=\|)/g
@@ -17,7 +17,7 @@ const INTRODUCTION = `# Evidence
 
 Written by \`npm run check -- guarantees\`. The tests of each [guarantee](../docs/reference/guarantees.md), then the files with
 tests for each [requirement, scenario and failure](../scripts/docs/requirements.md) and
-[threat](../docs/reference/guarantees.md). \`npx vitest run -t 'I1\\b'\` runs the tests of I1. \`…\` stands for values that a test fills in.
+[threat](../SECURITY.md#threats). \`npx vitest run -t 'I1\\b'\` runs the tests of I1. \`…\` stands for values that a test fills in.
 `
 
 const order = ['I', 'R', 'B', 'SC', 'T']

@@ -19,9 +19,10 @@ const [{ createOnce }, { postgres }, { webhook }, webhooks] = await Promise.all(
 const { paymentsAt, standInClient } = await import(resolve('examples/starters/checkout/payments.ts'))
 const Compiled = (() => {}).constructor as FunctionConstructor
 
-/** Runs the block of a page that declares `name`, and returns its value. */
+/** Runs the last block of a page that declares `name`, and returns its value. */
 function declared(page: string, name: string, uses: object): Shop {
-  const { code = '' } = fencesOf(readFileSync(page, 'utf8')).find((one) => one.code.startsWith(`const ${name} =`)) ?? {}
+  const fences = fencesOf(readFileSync(page, 'utf8'))
+  const { code = '' } = fences.findLast((one) => one.code.startsWith(`const ${name} =`)) ?? {}
   const all = { ...webhooks, ...uses }
   const body = `${ts.transpile(code, { target: ts.ScriptTarget.ESNext })}\nreturn ${name}`
   return new Compiled(...Object.keys(all), body)(...Object.values(all))

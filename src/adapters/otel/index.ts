@@ -26,6 +26,20 @@ const tables = /* @__PURE__ */ processWide('otel metrics', () => new WeakMap<obj
  * Reports the work of `once` as spans and metrics, and stores the trace context with its jobs and messages. Call it before you start
  * workers, relays, consumers and listeners; otherwise other instrumentations make spans for their polls.
  *
+ * @remarks
+ * Jobs and messages keep `traceparent` and up to 512 characters of `tracestate`, but never baggage. Neither is part of a fingerprint.
+ * A job stays in the trace of its first `start`, unless it is replaced. The span of a batch has links to its messages.
+ *
+ * A message keeps a `traceparent` header that you have given it. No context is added to a consumer's reply, or to a message whose
+ * stored payload exceeds 160 KiB, or whose headers exceed 2 KiB or 62 names.
+ *
+ * Failures have `error.type`, and never an error's message. `messaging.system` is `rabbitmq`, `kafka`, `aws_sqs`, `aws.sns`,
+ * `servicebus` or the `name` of your own broker, and otherwise `effectively-once`.
+ *
+ * `effectively_once.events` counts each event under at most 200 pairs of name and reason, and further pairs as `_OTHER`. The metrics
+ * of messages are `messaging.client.sent.messages`, `messaging.client.operation.duration`, `messaging.client.consumed.messages` and
+ * `messaging.process.duration`.
+ *
  * @param api - The whole module `@opentelemetry/api`.
  * @returns A function that ends the reporting.
  * @throws {TypeError} `api` is another object, or this `once` already reports to OpenTelemetry.

@@ -34,6 +34,12 @@ const SIGNED = [
  * Events of Adyen, in JSON. The payload is one `NotificationRequestItem`, and the type its `eventCode`. Webhooks with the
  * header `HmacSignature` need the option `id`. `sign` takes one item or a list of them.
  *
+ * @remarks
+ * An event is identified by `pspReference`, `eventCode` and `success`, and a `RECURRING_CONTRACT` also by `originalReference`. The
+ * signature covers only the references, the merchant account, the amount, `eventCode` and `success`.
+ *
+ * Each event of a post has its own transaction. If one fails, the others commit, and the post gets a 5xx.
+ *
  * @throws {TypeError} An option is missing, unknown or wrong.
  */
 export function adyen<Payload = Unchecked>(options: AdyenOptions<Payload>): WebhookProvider<Payload> {

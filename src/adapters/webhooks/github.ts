@@ -15,6 +15,11 @@ import { payloadOrField } from './payload.ts'
 /**
  * Events of GitHub. Handlers by type are named as `push`, `issues`, or with the action as `issues.opened`.
  *
+ * @remarks
+ * An event is identified by `X-GitHub-Delivery`, which the signature does not cover. GitHub never retries, but you can redeliver an
+ * event by hand for 3 days. Its events do not show their age, so `whenExpired` cannot apply. `sign` takes the id and type as options:
+ * `sign(payload, { id: 'delivery-1', type: 'issues' })`.
+ *
  * @throws {TypeError} An option is missing, unknown or wrong.
  */
 export function github<Payload = Unchecked>(options: ProviderOptions<Payload>): WebhookProvider<Payload> {

@@ -15,6 +15,14 @@ type NamedSecrets = Readonly<Record<string, SecretList>>
 /**
  * A secret, or a list of them during a rotation. With names, such as `{ own: a, connect: b }`, each name is an endpoint
  * with event ids of its own. A function returns the named secrets for one request, or nothing for an unknown tenant.
+ *
+ * @remarks
+ * If a secret is unset, or is an API key by mistake, the application fails at its start. White space, quotes and `NAME=` around a
+ * secret are ignored. Use a list also for two endpoints if an event that reaches both should run once. Do not rename a secret, because
+ * its earlier events would not be recognised.
+ *
+ * A worker that retries a kept event calls the function with the post's path, without query and headers. If that yields no secret, and
+ * the worker's process has verified no post with it, the event is parked as `other-secret`.
  */
 export type WebhookSecrets =
   | SecretList

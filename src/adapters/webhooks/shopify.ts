@@ -22,6 +22,13 @@ const XML_ID = /(?:^(?:<\?[^>]*>)?\s*<[\w-]+>|\n {2})<id(?: [^<>]*)?>([\w-]+)</
 /**
  * Events of Shopify. The type is the topic, such as `orders/create` or `Product`, and the account is the shop's domain.
  *
+ * @remarks
+ * An event is identified by its topic, `X-Shopify-Event-Id` and the resource's id. So two posts of one topic about one resource are
+ * one event if one action caused them. If you need both, and have one subscription for each topic, pass `id: ({ headers }) =>
+ * headers['x-shopify-webhook-id']`. The signature covers no header. XML arrives as text.
+ *
+ * Posts of Shopify's product "Events" are identified by `Shopify-Webhook-Id`. Name their handlers like `Product` or `Product.update`.
+ *
  * @throws {TypeError} An option is missing, unknown or wrong.
  */
 export function shopify<Payload = Unchecked>(options: ProviderOptions<Payload>): WebhookProvider<Payload> {

@@ -20,6 +20,11 @@ export interface SignedPostOptions extends Pick<SignOptions, 'type' | 'headers'>
   /**
    * The post fails instead of connecting to a private, loopback, link-local or reserved address. Default true. False allows a receiver
    * in your own network. Nothing is checked in tests, or if NODE_ENV is `development`.
+   *
+   * @remarks
+   * A checked post uses `node:https`, with a connection of its own and no proxy. An internal service with a public address still needs
+   * a firewall. A process counts as a test if NODE_ENV is `test`, or if it has none and runs under `node --test`, a drill or
+   * `explore`.
    */
   readonly publicOnly?: boolean | undefined
   /** Sends the request, for example through a proxy. No address is checked then. */
@@ -47,6 +52,21 @@ class NotAcknowledged extends Error {
 /**
  * The options of an `op.effect` that posts `event` until the receiver answers with a 2xx. Every attempt has the same `webhook-id`
  * and a new signature. It follows no redirect. A `Retry-After` holds back other jobs only in its scope, with `limit.perScope`.
+ *
+ * @remarks
+ * Every status but 2xx counts as an outage, even 401 and 410. So does a time-out, or a failure of DNS, TLS or the connection. The job
+ * is retried for at least 12 hours, or up to a `failuresMax` that you set, and is then parked. A `Retry-After` is obeyed for up to
+ * five minutes.
+ *
+ * Such a failure is logged and listed, but reaches neither `onError` nor a critical alert. It counts as your own failure if five
+ * origins fail in one process without a successful post between them.
+ *
+ * The step stores the event, but not the URL, the secret or the headers, so you can correct these while the job is unfinished. With
+ * `secrets: [current, former]`, `standardWebhooks` and `svix` send one signature for each secret, and other signers use only the
+ * first. Of named secrets, only those of the first name sign.
+ *
+ * A receiver that hangs occupies a worker's slot for 30 seconds in each attempt. To shorten that, write `{ ...signedPost(signer, url,
+ * event), timeoutMs: 5_000 }`.
  *
  * @param signer - For example `standardWebhooks({ secrets })`.
  * @throws {TypeError} An argument is wrong.

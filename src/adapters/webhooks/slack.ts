@@ -22,6 +22,10 @@ const TIMESTAMP = 'x-slack-request-timestamp'
  * Events, commands and interactions of Slack. The type is that of the inner event (`app_mention`), the command (`/deploy`)
  * or that of the interaction (`block_actions`). The route answers `url_verification` itself.
  *
+ * @remarks
+ * An event is identified by `event_id`, and a command or interaction by `trigger_id`. Slack never sends commands and interactions
+ * again. The route also answers `ssl_check`.
+ *
  * @throws {TypeError} An option is missing, unknown or wrong.
  */
 export function slack<Payload = Unchecked>(options: TimedOptions<Payload>): WebhookProvider<Payload> {

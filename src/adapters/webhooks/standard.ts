@@ -24,6 +24,9 @@ const PUBLIC = Buffer.from('effectively-once public key\n')
  * Events in the format of Standard Webhooks, with the headers `webhook-*` or `svix-*`. A secret is `whsec_...`, or the public
  * key `whpk_...`. The type is the member `type` of the body.
  *
+ * @remarks
+ * An event is identified by `webhook-id`. Polar's older secrets work too.
+ *
  * @throws {TypeError} An option is missing, unknown or wrong.
  */
 export function standardWebhooks<Payload = Unchecked>(options: TimedOptions<Payload>): WebhookProvider<Payload> {

@@ -53,6 +53,13 @@ export interface StripeOptions<Payload = StripeEvent> extends TimedOptions<Paylo
 /**
  * Events of Stripe. For the types of its SDK, write `stripe<Stripe.Event>(...)`.
  *
+ * @remarks
+ * An event is identified by its `id`. Stripe retries for 3 days, and you can resend an event by hand for 30.
+ *
+ * An endpoint sends either snapshot events, or thin events such as `v1.payment_intent.succeeded`. If a route gets only thin events,
+ * write `stripe<StripeThinEvent>(...)`. The two styles of one event have different ids. So a route with handlers for both styles of a
+ * type throws, unless the option `id` gives them the same id. One function for all types runs for both styles, and causes a warning.
+ *
  * @throws {TypeError} An option is missing, unknown or wrong.
  */
 export function stripe<Payload = StripeEvent>(options: StripeOptions<Payload>): WebhookProvider<Payload> {

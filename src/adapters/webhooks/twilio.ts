@@ -48,6 +48,13 @@ const TYPES = [
  * Messages, calls and status callbacks of Twilio, sent with POST. The secret is the auth token or a shared key. The type is the
  * status or event, such as `delivered` or `conference-end`. Without a response of the handler, Twilio gets empty TwiML.
  *
+ * @remarks
+ * An event is identified by `I-Twilio-Idempotency-Token`, which the signature does not cover. Without that header, posts with the same
+ * SID and fields are one event. Events do not show their age, so `whenExpired` cannot apply.
+ *
+ * Twilio retries after a 5xx only if the URL that you give it ends with `#rc=5&rp=all`. If a transcription includes the status of its
+ * call, that status is the event's type. Event Streams are not supported.
+ *
  * @throws {TypeError} An option is missing, unknown or wrong.
  */
 export function twilio<Payload = Unchecked>(options: TwilioOptions<Payload>): WebhookProvider<Payload> {

@@ -24,7 +24,20 @@ export interface Message {
   readonly orderingKey?: string | undefined
   /** Headers for the broker. At most 64 with 16 KiB in total; names are visible ASCII. */
   readonly headers?: Readonly<Record<string, string>> | undefined
-  /** UUID of the message. Default: a new one, which a step that runs again repeats for equal content. Each send has the same one. */
+  /**
+   * UUID of the message. Default: a new one, which a step that runs again repeats for equal content. Each send has the same one.
+   *
+   * @remarks
+   * After lost commits, a step repeats its ids if the database still has its run. So do ticks, and the jobs that such steps start.
+   * These events get new ids unless you set one, so a consumer applies them again:
+   *
+   * - an event with changed content, such as the current time or a serial id;
+   * - an event of a lost request, of a message's or listener's handler, or of a job whose start was lost with one of these;
+   * - an event of a `handleBatch` with several jobs, of a lost refund job, or of a lost later run of `latest`;
+   * - an event of a tick or job that is started again under a new secret or encryption key.
+   *
+   * Two databases give equal events of the same tick the same id. If they publish to one consumer, name the sender in the payload.
+   */
   readonly id?: string | undefined
   /** Default `application/json`; required if the payload is bytes. */
   readonly contentType?: string | undefined

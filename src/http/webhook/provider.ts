@@ -26,7 +26,13 @@ export interface WebhookEvent<Payload = unknown> extends WebhookPost {
   readonly id: string
   /** For example `payment_intent.succeeded`. undefined if the provider names none. */
   readonly type: string | undefined
-  /** The parsed JSON or form, otherwise the text. An integer that a number would round is a `bigint`. */
+  /**
+   * The parsed JSON or form, otherwise the text. An integer that a number would round is a `bigint`.
+   *
+   * @remarks
+   * A `bigint` stays one in jobs and messages. Convert it with `String` for a result or an effect's `request`. A form that is not
+   * UTF-8 may name its charset in a field `charset` or `_charset_`. Invalid bytes get 400. Read a binary post from `body`.
+   */
   readonly payload: Payload
   /** The account at the provider that the event belongs to, if the event names one. */
   readonly account: string | undefined

@@ -21,7 +21,7 @@ export type OperationResult =
   /** It is not known whether the commit or a call took effect. */
   | 'unresolved'
 
-/** The events of each part. docs/operate/monitor.md explains them. */
+/** The events of each part. docs/operate/monitor.md lists them, and `OnceEvent` explains them. */
 export interface EventsOfPart {
   // Calls
   readonly route: OperationResult
@@ -113,9 +113,39 @@ export interface EventFacts {
 
 /** Later releases add parts, events and members. */
 export interface OnceEvent extends EventFacts {
+  /**
+   * The part and the result, such as `job.parked`.
+   *
+   * @remarks
+   * Each request, webhook event and call of `once.transaction` or `once.run` has one result. A route with `observe` has none.
+   *
+   * - `succeeded`, `rejected`: the work ran. For a route, `rejected` is the handler's 4xx.
+   * - `replayed`: the key had an outcome. With a `reason`, such as `ERASED`, the caller did not get it.
+   * - `mismatch`, `busy`: the key came with another payload, or another attempt has it.
+   * - `invalid`: the key, signature or body was refused before any work.
+   * - `failed`: an error or a 5xx. `reason` is its code, class or status.
+   * - `unresolved`: a commit, or a call to a provider, may have taken effect.
+   *
+   * `once.in` reports `succeeded` when you call `succeed`, which is before your commit. Of the other events, these need a word:
+   *
+   * - `webhook.ignored`: the event was acknowledged without a handler.
+   * - `takenOver`: the previous owner's lease has ended. For a lane, expect duplicates, as after `connection.lost`.
+   * - `effect.unknown`: the wait for a proof begins.
+   * - `job.released`: the worker gave the job back, for example because it stopped.
+   * - `job.leaseLost`: this also follows a cancel.
+   * - `job.unclaimed`: jobs are overdue, and this worker lacks their handler.
+   * - `consumer.split`: a batch has failed, and comes again in parts.
+   * - `consumer.mismatch`: `quarantined` follows, unless the message goes to the dead letters.
+   * - `warning.raised`, `warning.recovered`: these are reported even with `quiet` or `onEvent`.
+   */
   readonly event: EventName
   /** By the clock of this process. */
   readonly atMs: number
-  /** The route, kind, step, effect, schedule, topic, consumer, table, act or warning code. */
+  /**
+   * The route, kind, step, effect, schedule, topic, consumer, table, act or warning code.
+   *
+   * @remarks
+   * It is never the scope, which may name a tenant. A webhook has the name of its provider, and a listener `listener:NAME`.
+   */
   readonly name: string
 }

@@ -19,10 +19,15 @@ const board = readFileSync('docs/operate/prometheus/board.json', 'utf8')
 const page = readFileSync('docs/operate/monitor.md', 'utf8')
 const found = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map(([, part = '']) => part)
 
-test('each rule links to its own section of the manual', () => {
-  const anchors = found(rules, /- alert: (\w+)/g).map((name) => name.toLowerCase())
-  expect(found(rules, /runbook: docs\/operate\/prometheus\.md#(\w+)/g)).toEqual(anchors)
-  expect([...anchorsOf(page)].filter((anchor) => anchor.startsWith('once'))).toEqual(anchors)
+test('each rule says what to do, and links to a place in the manual that exists', () => {
+  const alerts = rules.split('- alert: ').slice(1)
+  expect(alerts).not.toEqual([])
+  for (const alert of alerts) {
+    expect(alert).toMatch(/description: >-\n {12}\S/)
+    const [path = '', anchor] = found(alert, /runbook: (docs\/\S+)/g)[0]?.split('#') ?? []
+    const anchors = anchorsOf(readFileSync(path, 'utf8'))
+    if (anchor !== undefined) expect([...anchors], path).toContain(anchor)
+  }
 })
 
 test('each metric of the rules and the board exists, and the manual names each one that exists', async () => {

@@ -21,6 +21,9 @@ type Handler = (request: IncomingMessage, response: ServerResponse) => void
  *
  * Put `app.all(path, webhook(...))` above `app.use(express.json())`.
  *
+ * @remarks
+ * If a cloud function has already parsed the request, the route uses its `req.rawBody`.
+ *
  * @throws {TypeError} An option or a handler is missing or wrong.
  * @throws {OnceError} HORIZON_TOO_SHORT if the provider can repeat an event after `retentionMs`.
  */
