@@ -28,6 +28,10 @@ export interface ClientOptions {
    * Distinguishes responses of the service from those of a proxy, gateway or login page. Called for responses that no
    * guarded route has marked. Return true for the service's final answer, false for a response from something else, or
    * undefined to use the client's own rules. For services that do not use this package.
+   *
+   * @remarks
+   * An unmarked 2xx that is not HTML counts as `completed`. If a gateway can send one, pass `() => false`, so that only a marked 2xx
+   * completes. That does not work with `redirect: 'follow'`, which hides the mark.
    */
   readonly isAnswer?: ((response: Response) => boolean | undefined) | undefined
   /**

@@ -35,6 +35,10 @@ export const CANONICAL_BYTES_MAX = 262_144
  * Returns the fingerprint of a payload. The order of members, the spelling of numbers and undefined members make no
  * difference.
  *
+ * @remarks
+ * The order of list items, `null` in place of a missing member, upper case and Unicode normalisation do make a difference. A date, a
+ * URL or another object with `toJSON` counts as its JSON.
+ *
  * @throws {TypeError} The payload is not plain JSON data; see `canonicalJson`. It may have a BigInt that a number would round.
  * @example
  * fingerprint({ order: 'o-7', amount: 4200 })

@@ -63,6 +63,11 @@ export interface LiveOnce<Tx> {
    * once: it starts again in a new transaction after a deadlock or a crash, and for a duplicate the code before its
    * first statement may run. So write through `tx`, and call other services with `once.run`.
    *
+   * @remarks
+   * A redirect that `work` throws, as in Next.js, rolls the transaction back. If `work` may have written, a TypeError takes its
+   * place, so that no customer sees a page of success. Redirect after the call. After SET ROLE on `tx`, send RESET ROLE before you
+   * start a job or return, because that role may lack rights on the package's tables.
+   *
    * @returns `state` is `succeeded`, with `value`, or `rejected`, with `rejection`. `replayed` is true if the outcome
    *   was already stored.
    * @throws {OnceError} `IDEMPOTENCY_KEY_REUSED`: the key was used with another payload. `OPERATION_IN_PROGRESS`:
@@ -89,6 +94,9 @@ export interface LiveOnce<Tx> {
    * and numeric, to text.
    *
    * A duplicate runs the statement again, but the database rolls it back.
+   *
+   * @remarks
+   * It sends no events, and stores no rejections.
    *
    * @throws {OnceError} The errors of `transaction`.
    */
@@ -221,7 +229,7 @@ export interface LiveOnce<Tx> {
   /** Returns the position of a stream. */
   checkpoint<Position>(stream: StreamReference): Promise<Checkpoint<Position>>
   /**
-   * Stops `run` in this process. No new handler starts. Running handlers get up to `stopTimeoutMs` (default 10_000) to
+   * Stops `run` in this process. No new handler starts. Running handlers get up to `stopTimeoutMs` (default 25_000) to
    * finish, then they are aborted and their operations released. After half of that time, one is released before its next call
    * to a provider. Their callers, and all later callers of `run`, get LEASE_LOST. It stops no other part; `close` does.
    */
@@ -240,7 +248,19 @@ export interface LiveOnce<Tx> {
    * answer holds only codes and the names of parts.
    */
   health(): Promise<OnceHealth>
-  /** Guards work inside a transaction that you opened yourself: claims, outcomes and messages. */
+  /**
+   * Guards work inside a transaction that you opened yourself: claims, outcomes and messages.
+   *
+   * @remarks
+   * It takes a client after BEGIN, the transaction object of Prisma 7, Sequelize, Knex, Kysely, Drizzle or postgres.js, the entity
+   * manager of a transaction of TypeORM or MikroORM, or TypeORM's query runner after `startTransaction()`. It refuses a transaction
+   * of Prisma 8.
+   *
+   * Calls on a transaction that has ended fail with NOT_A_TRANSACTION. Drizzle has one gap: if you first pass its `tx` after the
+   * end, and the connection is in another transaction by then, that goes unnoticed. If you roll back to a savepoint while
+   * `outbox.add` or `startIn` is running, that call fails and adds nothing. After a deadlock (40P01) or a serialization failure
+   * (40001), run your transaction again.
+   */
   in(tx: Tx | LibraryTransaction): InTransaction
   /**
    * A relay, which publishes the messages of committed transactions to a broker. Several relays share the work.
@@ -296,6 +316,11 @@ export interface LiveOnce<Tx> {
   migrate(options?: MigrateOptions): Promise<MigrationReport>
   /**
    * Checks the database.
+   *
+   * @remarks
+   * Await it before you listen, so that missing tables stop the start. Without it or `migrate`, the package checks the tables half a
+   * second after the first guarded route is defined, and only logs `tables-not-ready`. It skips that with `NODE_ENV=test` and under
+   * `node --test`. That check uses your pool, so a script that imports your routes should end the pool.
    *
    * @throws {OnceError} SCHEMA_MISSING, SCHEMA_NEWER or REPLICA_REFUSED if this release cannot work with it.
    */

@@ -307,7 +307,20 @@ export class OnceError extends Error {
   readonly hint: string
   /** The section of the documentation that explains the code. */
   readonly docs: string
-  /** With IDEMPOTENCY_KEY_REUSED: the paths of the fields that differ, if they are known. That needs `secrets`. */
+  /**
+   * With IDEMPOTENCY_KEY_REUSED: the paths of the fields that differ, if they are known. That needs `secrets`.
+   *
+   * @remarks
+   * A path looks like `card.last` or `items[2].price`. A difference outside the fields is `(method)`, `(path)`, `(query)`,
+   * `(content-type)`, `(header NAME)`, `(kind)`, `(type)` or `(payload)`. An empty list means that only order or spelling differ.
+   * The paths are unknown while the first transaction runs, and for an operation with `fingerprint`.
+   *
+   * A record has digests of up to 200 fields on up to 8 levels. A part that does not fit is named as a whole, and so is a payload
+   * above 4 MiB. At most 20 paths are listed.
+   *
+   * The name of a field is stored if it looks like an identifier of at most 48 characters with at most four digits. Other names are
+   * shown as a star. A user name such as `ann` looks like an identifier, so keep personal data in values.
+   */
   declare readonly differences?: readonly string[]
   /** From `startMany`: the position of the job that failed, from 0. */
   declare readonly index?: number

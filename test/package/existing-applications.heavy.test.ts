@@ -1,4 +1,4 @@
-/** The applications of docs/start/first-route.md and docs/start/first-route.md under the kill test, against the built package. */
+/** The applications of examples/existing, which docs/start/first-route.md names, under the kill test, against the built package. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { withCompiled } from '../support/compiled-example.ts'

@@ -15,7 +15,14 @@ const DATABASE = 'effectively-once'
 const ENTRIES = 'operations'
 const TURNS = 'turns'
 
-/** Creates a storage that keeps the client's operations in IndexedDB. Prefer it in browsers. */
+/**
+ * Creates a storage that keeps the client's operations in IndexedDB. Prefer it in browsers.
+ *
+ * @remarks
+ * Tabs and workers share it. A browser may delete it when space runs out, when a private window closes, when the user clears the
+ * site's data, and in Safari after seven days without a visit. `navigator.storage.persist()` asks the browser to keep it when space
+ * runs out.
+ */
 export function indexedDbStorage(options: IndexedDbOptions = {}): OperationStorage {
   const name = options.name ?? 'operations'
   const { indexedDB } = globalThis as { readonly indexedDB?: Factory }

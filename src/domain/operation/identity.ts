@@ -17,7 +17,14 @@ import { describe } from '../../shared/options.ts'
  */
 export type Scope = string | readonly string[]
 
-/** A scope as functions take it. An integer, such as the id of a user, is the same as its decimal digits, and an ObjectId as its hex digits. */
+/**
+ * A scope as functions take it. An integer, such as the id of a user, is the same as its decimal digits, and an ObjectId as its hex digits.
+ *
+ * @remarks
+ * A scope with a missing value is refused, and its stored results are not replayed. That is a scope with `undefined` or `[object
+ * Object]`, or with a segment that ends in the word `null` or `NaN`; `null-island` passes. A job, an unfinished operation or a
+ * stream that is already stored under such a scope goes on.
+ */
 export type ScopeInput = string | number | bigint | ObjectIdLike | readonly (string | number | bigint | ObjectIdLike)[]
 
 /** Longest key, UTF-8 bytes (B18). */

@@ -50,7 +50,13 @@ export type Operation = Intent &
     | {
         /** Every value that changes the effect, as plain JSON data; null if the key alone is enough. */
         readonly payload: unknown
-        /** Paths of members that may change between retries, such as `sentAt`. They are not compared. Default none. */
+        /**
+         * Paths of members that may change between retries, such as `sentAt`. They are not compared. Default none.
+         *
+         * @remarks
+         * Paths are written as for the option of routes, such as `items[*].trace`. The work still gets the whole payload. In
+         * `once.run`, read an ignored field in `op.memo` before you put it into a call, because a retry brings its own value.
+         */
         readonly ignoreMembers?: readonly string[] | undefined
         readonly fingerprint?: undefined
       }

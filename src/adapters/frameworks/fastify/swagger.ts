@@ -37,6 +37,9 @@ interface SwaggerOptions {
  * still run; the type argument `FastifyDynamicSwaggerOptions` gives them their types. Validation and serialisation do not
  * change.
  *
+ * @remarks
+ * It misses routes that have a `swaggerTransform`, or that get their guard from `addHook`.
+ *
  * @throws {TypeError} The option `openapi` is missing: Swagger 2.0 is not supported.
  */
 export function withIdempotency<Options extends object>(options: Options): Options {

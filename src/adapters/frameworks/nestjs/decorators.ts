@@ -17,6 +17,13 @@ import { addParameter } from './metadata.ts'
  * `idempotencyForDecorated`. Options of a method override those of its class, and these override those of the module.
  * `false` leaves one method of a guarded class unguarded.
  *
+ * @remarks
+ * On a GET handler or a service's method it stops the start of the application. Without the module, a marked route responds with
+ * 500. Unit tests of controllers need neither the module nor a database.
+ *
+ * A handler that is replaced at run time, as by OpenTelemetry or `bind`, keeps its guard if it keeps the method's name or metadata.
+ * Otherwise it fails, or runs with a warning if it may be an unmarked method.
+ *
  * @throws {TypeError} `options` is neither an object nor `false`.
  * @example
  * ```ts

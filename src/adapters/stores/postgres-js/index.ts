@@ -26,7 +26,13 @@ export interface PostgresJsSql {
   readonly reserve: unknown
 }
 
-/** The type of `tx` in every callback: the `sql` of your driver's transactions. The ledger and `madeOrExisting` use its `query`. */
+/**
+ * The type of `tx` in every callback: the `sql` of your driver's transactions. The ledger and `madeOrExisting` use its `query`.
+ *
+ * @remarks
+ * It has `savepoint`, and cannot commit or roll back. `query` returns dates and floats as text, so use tagged templates for your own
+ * statements. `ledger.in` and `ifNewer` take only this `tx`, not the transaction of `sql.begin`.
+ */
 export type PostgresJsTx<S> = (S extends { begin(mode: string, callback: (sql: infer Tx) => never): unknown }
   ? Tx
   : never) &
@@ -36,6 +42,18 @@ export type PostgresJsTx<S> = (S extends { begin(mode: string, callback: (sql: i
  * Wraps your `sql`; use the result in its place, also for Drizzle. While a guarded handler, the work of `once.transaction`, a
  * consumer's handler or a transaction of a job runs, its queries work in that transaction, and `sql.begin` becomes a savepoint.
  * At all other times it is the plain `sql`.
+ *
+ * @remarks
+ * If Drizzle makes the client for you, as in `drizzle(url)`, create it yourself instead, so that you can wrap it. A second
+ * `postgres()` that you never wrapped goes unnoticed. Version 3 is refused with `transform.row` or `max_pipeline: 0`. In a guarded
+ * transaction:
+ *
+ * - A failed query fails its `sql.begin` even if you catch the error, as in postgres.js.
+ * - `sql.reserve` shares the transaction's connection.
+ * - You can send other queries inside the loop of a `cursor`. A cursor over a write reads all rows first.
+ * - `readable` and `writable` make other queries wait until the stream ends.
+ * - `sql.batch` is atomic, but takes a round trip for each query.
+ * - `sql.largeObject` and a transaction's `prepare` are refused. Run them in `outside()`.
  *
  * @throws {TypeError} `sql` is not of postgres.js 3.4 or 4, or has an option that cannot work.
  * @example
@@ -48,6 +66,15 @@ export function guardedSql<S extends PostgresJsSql>(sql: S): S {
 
 /**
  * Stores everything in PostgreSQL, through your `sql` of postgres.js.
+ *
+ * @remarks
+ * A relay opens one connection beyond `max` to listen for notifications. With `max` below 3 it only polls. The command line uses
+ * postgres.js if your project has no `pg`, but drills and the probe need `pg`.
+ *
+ * The driver does not list its connections, so the store closes a silent one only if it has used it (on version 3: for a
+ * transaction), or if it is being opened. With your own `socket` option, only `connect_timeout` ends an attempt to connect. After
+ * failed attempts, the driver's `backoff` can delay the next one by up to 20 seconds; `backoff: 1` shortens that. If a session dies
+ * while version 3 connects, the driver causes an unhandled rejection.
  *
  * @param options - Those of `postgres()` in `effectively-once/postgres`.
  * @throws {TypeError} As `guardedSql`, or an option is unknown or out of range.

@@ -28,6 +28,26 @@ const INSIDE = Symbol.for(`${RELEASE} guarded pool`)
  * handler or a transaction of a job runs, its queries work in that transaction, and your BEGIN, COMMIT and ROLLBACK
  * become savepoints. At all other times it is the plain pool. Pass the same pool to `postgres()`.
  *
+ * @remarks
+ * A write through the unwrapped pool fails with NOT_A_TRANSACTION until the handler has responded. So does a write through a client
+ * that middleware has taken before the guard. If a statement's text does not show whether it writes, as in `select place_order()`,
+ * it runs in a transaction that is rolled back if it has changed a table. That costs three more round trips. A cursor or stream is
+ * judged only by its text. For this check the pool's `connect` and `query` are wrapped, unless a mock or a wrapper has replaced
+ * them.
+ *
+ * A session store that is mounted before the guard can use either pool. If the handler itself saves the session, as `req.login` of
+ * Passport does, the store needs the guarded pool. The session then commits or rolls back with the request, as it does on Fastify
+ * and if the store is mounted after the guard. On Express the middleware saves the session after the commit, and not at all after
+ * the 5xx of a request with a key. It is saved after a 4xx, and on Koa also after a thrown error.
+ *
+ * The guard holds an error response until the handler stops sending queries, up to `timeoutMs`, and rolls those queries back. If no
+ * code catches the error of a later query, it becomes the warning `call-not-awaited`, and the process continues. For that, the first
+ * such error wraps `process.emit`.
+ *
+ * The warnings about unprotected writes judge a statement by its text. An `update` of no row counts as a write, and so does a
+ * `select` of any function but the common built-in ones. If the handler also writes in its transaction, they miss a pool that was
+ * passed to neither `postgres()` nor `guardedPool()`, and a queue, a timer or an open transaction from before the request.
+ *
  * @throws {TypeError} `pool` is not a `pg.Pool`.
  * @example
  * const pool = guardedPool(new pg.Pool({ connectionString }))

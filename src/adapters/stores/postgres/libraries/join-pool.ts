@@ -24,6 +24,21 @@ import { isDataSource, joinTypeOrm } from './typeorm.ts'
  * To check the library, it makes Knex, MikroORM, Sequelize or TypeORM ask for a connection, and fails that call. A tracer may see
  * the failed call. If the library gets its connection elsewhere, guarded work on that pool fails with NOT_A_TRANSACTION.
  *
+ * It relies on undocumented parts of the libraries. It refuses Sequelize before 6 and Knex before 0.20.11, which are built on
+ * Bluebird.
+ *
+ * Prisma 7 batches the calls of concurrent requests, and this function keeps them apart. It also covers subclasses and clients from
+ * `$extends`. Prisma does not end a pool that you pass, so end it yourself, or set its `allowExitOnIdle`.
+ *
+ * With TypeORM, call it before or after `initialize()`. In a guarded request, TypeORM, Sequelize, Knex and MikroORM use the
+ * request's connection, also for reads that would go to a replica:
+ *
+ * - Repeat their connection hooks (`afterConnect`, `afterCreate`) and driver options (`statement_timeout`, `ssl`) on the `pg.Pool`.
+ * - Sequelize's `afterPoolAcquire` runs as usual. If you set the tenant in a wrapper of `acquireConnection` or
+ *   `obtainMasterConnection`, install that wrapper after this call, or guarded requests skip it.
+ * - The library's type parsers apply to its own queries. Sequelize's `timezone` and Knex's `searchPath` also apply to the other
+ *   queries of the request, from the library's first query on.
+ *
  * @param library - A `PrismaClient` on `new PrismaPg(pool)`, a `DataSource`, or an instance of Sequelize, Knex or MikroORM.
  * @param pool - The result of `guardedPool()` that you also pass to `postgres()`.
  * @returns `library` itself.

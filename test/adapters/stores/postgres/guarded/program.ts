@@ -1,6 +1,6 @@
 /**
- * Runs the steps of a program on a pool, and records the answers. A step is skipped where the table in
- * docs/requests/orms.md names a difference, so every list of steps is a valid program and shrinks freely.
+ * Runs the steps of a program on a pool, and records the answers. A step is skipped where docs/requests/orms.md or the
+ * README of the store names a difference, so every list of steps is a valid program and shrinks freely.
  */
 import type pg from 'pg'
 import { SETTINGS, STATEMENTS, type Statement } from './statements.ts'

@@ -1,6 +1,6 @@
 /**
  * Random programs run on a plain pool and inside guarded work. Their answers, the tables and the sessions of the pool agree,
- * or the difference is one from the table in docs/requests/orms.md (./program.ts).
+ * or the difference is one that docs/requests/orms.md or the README of the store names (./program.ts).
  */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
