@@ -1,6 +1,10 @@
+// #region parts
 import { KafkaJS } from '@confluentinc/kafka-javascript'
+// #endregion
 import { createOnce } from 'effectively-once'
+// #region parts
 import { kafka, kafkaTopic } from 'effectively-once/kafka'
+// #endregion
 import { postgres } from 'effectively-once/postgres'
 import pg from 'pg'
 
@@ -9,13 +13,16 @@ const once = createOnce({ store: postgres(pool) })
 await once.migrate()
 await pool.query('create table if not exists orders (id text)')
 await pool.query('create table if not exists invoices (order_id text)')
+// #region parts
 
 const brokers = (process.env.KAFKA_BROKERS ?? '127.0.0.1:9092').split(',')
 const client = new KafkaJS.Kafka({ kafkaJS: { brokers, logLevel: KafkaJS.logLevel.NOTHING } })
+// #endregion
 const admin = client.admin()
 await admin.connect()
 await admin.createTopics({ topics: [{ topic: 'orders', numPartitions: 6 }], timeout: 30_000 })
 await admin.disconnect()
+// #region parts
 
 const relay = once.relay({ broker: kafka(client, { topic: 'orders' }) })
 const consumer = once.consumer({
@@ -29,6 +36,7 @@ const consumer = once.consumer({
   otherTypes: 'ignore',
 })
 await Promise.all([relay.start(), consumer.start()])
+// #endregion
 
 const order = { id: 'o-7' }
 await once.transaction({ scope: 'orders', key: 'k-1', payload: order }, async ({ tx, outbox }) => {

@@ -1,4 +1,4 @@
-/** The two programs of docs/events/kafka.md. */
+/** The two programs for Event Hubs that docs/events/kafka.md shows or names. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createRequire } from 'node:module'

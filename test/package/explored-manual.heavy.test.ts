@@ -137,7 +137,7 @@ if (sized(false, false, true)) {
     })
   })
 
-  test('runners.md: a charge without a key is made at most once, or listed as unknown', async () => {
+  test('other-tools.md: a charge without a key is made at most once, or listed as unknown', async () => {
     const { code = '' } = fencesOf(readFileSync('docs/events/other-tools.md', 'utf8'))[0] ?? {}
     const wrap = new AsyncFunction('processor', 'once', 'scope', 'key', 'call', `return ${code}`)
     await builtExplore({

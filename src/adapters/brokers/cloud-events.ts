@@ -40,6 +40,17 @@ const STRUCTURED = 'application/cloudevents+json; charset=utf-8'
  * Wraps a broker, so that it sends CloudEvents. The topic is their `type`, and the ordering key their `partitionkey`. A header
  * such as `ce-subject` becomes an attribute. A message that is a CloudEvent already is sent unchanged.
  *
+ * @remarks
+ * Prefer `mode: 'structured'` on SQS and SNS, which take only ten attributes. The replies of consumers are sent
+ * unchanged.
+ *
+ * Each event repeats its id in the extension attribute `eoid`. By that attribute, the package's consumers treat it like
+ * the plain message, with the same id and `body` and an empty `source`. So you can switch the format while messages are
+ * being resent, and duplicates are still recognised. In structured mode, `message.bytes` is the whole event.
+ *
+ * A handler must not copy an event's attributes to a new message, which would get the old id and look like a duplicate.
+ * `outbox.add` therefore refuses the header of `eoid`.
+ *
  * @throws {TypeError} naming the option.
  */
 export function asCloudEvents(broker: Broker, options: CloudEventsOptions): Broker {

@@ -30,6 +30,18 @@ const PATTERN = /(^|\.)(\*+|#)(\.|$)/
  * Returns a broker that sends the topics in `routes` to their brokers, and all others to `otherwise`. While one broker is down,
  * its messages are parked, and the other brokers go on.
  *
+ * @remarks
+ * - Messages for a broker that is down are parked as `publish-refused`, and retried with the relay's `backoff`. By
+ *   default they can wait up to five minutes after the broker is back. At-most-once messages for that broker are
+ *   dropped. If all brokers are down, the relay pauses and parks nothing.
+ * - An ordering key has no order between two brokers. A parked message still holds up the later messages of its key on
+ *   both.
+ * - `relay.health()` reports `running` while at least one broker is connected. The warning `broker-setup` names the
+ *   others.
+ * - At its start, the relay waits up to `publishTimeoutMs` for all brokers to connect.
+ * - The lowest `burstMax` among the brokers applies to every topic.
+ * - To send CloudEvents, wrap each broker in `asCloudEvents` before you pass it here.
+ *
  * @param routes - Brokers by the full name of a topic. Topics with the same object share a connection.
  * @throws {TypeError} A value is not a broker, or a topic is a pattern.
  */

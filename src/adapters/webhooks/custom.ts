@@ -32,11 +32,27 @@ export interface CustomOptions<Payload = Unchecked> extends Omit<TimedOptions<Pa
   /**
    * An HMAC in a header, or a function that returns whether a post is signed with a secret. With `none` anyone can post, so
    * trust only what `events` fetches from the provider.
+   *
+   * @remarks
+   * - Base64: `{ header: 'x-sig', encoding: 'base64' }`.
+   * - A signature over `TIME.BODY`, with the time in its own header:
+   *   `{ header: 'x-sig', timestamp: { header: 'x-time' } }`.
+   * - `ts=TIME;h1=HEX` over `TIME:BODY`, as Paddle sends it:
+   *   `{ header: 'x-sig', prefix: 'h1=', timestamp: { header: 'x-sig', prefix: 'ts=' }, signed: '{timestamp}:{body}' }`.
+   * - A signature over URL and body, as Square sends it:
+   *   `{ header: 'x-sig', encoding: 'base64', signed: 'https://shop.example/hooks/square{body}' }`.
+   * - A signature over another header too: `{ header: 'x-sig', signed: '{x-event-id}.{body}' }`.
+   * - The secret itself, as GitLab sends it: `{ header: 'x-gitlab-token', algorithm: 'token' }`.
+   * - Anything else: `({ body, headers, url }, secret) => boolean`, which may be async.
    */
   readonly signature: HmacSignature | Verify | 'none'
   /**
    * Returns the values that every delivery of an event has in common, and no other event. With `body-hash`, posts with equal
    * bytes are one event.
+   *
+   * @remarks
+   * The route responds with 400 if the id or a value of its list is missing or blank, or if the id is a string with the
+   * word `undefined`. So give optional values a default.
    */
   readonly id: NonNullable<TimedOptions<Payload>['id']>
   /** Returns the type of an event. Required for handlers by type. */
@@ -45,7 +61,14 @@ export interface CustomOptions<Payload = Unchecked> extends Omit<TimedOptions<Pa
   readonly account?: ((delivery: Delivery<Payload>) => string | number | bigint | undefined) | undefined
   /** Returns when an event happened, for the route's `whenExpired`: a `Date`, Unix time or ISO 8601. */
   readonly time?: ((delivery: Delivery<Payload>) => Date | string | number | undefined) | undefined
-  /** Returns the payloads of a post's events, if it holds several or only refers to them. Default: the body is one event. */
+  /**
+   * Returns the payloads of a post's events, if it holds several or only refers to them. Default: the body is one event.
+   *
+   * @remarks
+   * For a provider that posts only a payment's id, return one event for the payment and for each refund and chargeback.
+   * Mollie has them at `/v2/payments/ID?embed=refunds,chargebacks`. An id made of the payment's totals would lose
+   * events, because a failed refund restores an earlier total.
+   */
   readonly events?: ((delivery: Delivery) => readonly Payload[] | Promise<readonly Payload[]>) | undefined
   /** Returns the response if a signed post only tests the address. Then no handler runs. */
   readonly handshake?: ((delivery: Delivery) => WebhookReply | undefined) | undefined

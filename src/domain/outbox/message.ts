@@ -44,6 +44,18 @@ export interface Message {
   /**
    * `at-most-once`: the message may be lost, and is never published twice. It takes no `orderingKey`. Default
    * `at-least-once`.
+   *
+   * @remarks
+   * The relay deletes an `at-most-once` message before it publishes it, so a crash in between loses it. While the
+   * broker is known to be down, the message waits.
+   *
+   * - A refused or unconfirmed message is reported as `dropped`. It is never parked, and stops no other message. If
+   *   `windowMax` of them are unconfirmed for a second, further ones are dropped.
+   * - If the broker's client repeats requests by itself, the relay quarantines the message as `invalid`, and no
+   *   listener gets it. Use RabbitMQ, kafkajs, a client of AWS with `maxAttempts: 1`, or one of Service Bus with
+   *   `maxRetries: 0`.
+   * - The broker may still deliver the message again if its receiver dies. A restored backup or a fail-over to a
+   *   lagging standby can bring it back.
    */
   readonly delivery?: 'at-least-once' | 'at-most-once' | undefined
   /** The queue to which a consumer with `replies` sends its result. 1 to 255 bytes. */

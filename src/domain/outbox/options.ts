@@ -13,16 +13,51 @@ export interface OutboxOptions {
   /**
    * With `debezium`, each message is deleted in the transaction that adds it, so only the database's log has it. Relays,
    * listeners, encryption, bytes and at-most-once messages are then refused. Default `relay`.
+   *
+   * @remarks
+   * Listeners of other processes never get the messages of a process with `debezium`. Your headers travel as JSON in
+   * the header `eo-headers`, which the package's Kafka source unpacks.
+   *
+   * When you switch from a relay, a key keeps its order if the relay has published the rows from before the slot when
+   * you deploy.
+   *
+   * The slot keeps the whole server's log, even while the outbox is quiet; see Debezium's `heartbeat.action.query`. The
+   * relay's `history` does not apply. `erase` names the messages that were kept for a missing slot, and leaves them.
    */
   readonly readBy?: 'relay' | 'debezium' | undefined
   /**
    * Debezium's `slot.name`. Messages are kept while this slot is missing. Set it if the database has other logical slots, or
    * a missing slot and a stopped connector go unnoticed.
+   *
+   * @remarks
+   * Each transaction checks the slot and the publication, and keeps a copy of its messages in the table `outbox_kept`
+   * if one is missing or the slot is invalidated. The check cannot see whether the connector reads the right
+   * publication. A process inserts the copies again in `once.check()`, with its first message, and twice a minute while
+   * it adds messages or knows of a gap. Newer messages may overtake them. If that matters, let the consumer use
+   * `ifNewer`, or stop your writers until `once.check()` has inserted them.
+   *
+   * `connector-stopped` is reported if the slot is inactive and has not moved for a minute, or if it is active and has
+   * stood still during five minutes in which messages were added. Keep Connect's `offset.flush.interval.ms` well below
+   * that.
+   *
+   * Before PostgreSQL 17, a fail-over removes the slot, unless your provider or an extension copies it. From 17 on,
+   * PostgreSQL's manual gives these steps, which no test of this package runs:
+   *
+   * - Add `"slot.failover": "true"` to the connector before it makes its slot.
+   * - On the standby, set `sync_replication_slots = on`, `hot_standby_feedback = on`, a `primary_slot_name`, and a
+   *   `dbname` in `primary_conninfo`.
+   * - On the primary, put that physical slot into `synchronized_standby_slots`, so that Debezium is never ahead of the
+   *   standby.
+   *
+   * The slot survives if `pg_replication_slots` on the standby shows it as `synced` and not `temporary`.
    */
   readonly slot?: string | undefined
   /**
    * The server that has Debezium's slot. The primary cannot see a slot on a `standby`, so only the publication is checked
    * then. Default `primary`.
+   *
+   * @remarks
+   * With `standby`, use the plug-in `pgoutput`, and monitor the slot on the standby yourself.
    */
   readonly slotOn?: 'primary' | 'standby' | undefined
   /**

@@ -26,7 +26,14 @@ export interface ClaimedBatch {
   readonly messages: readonly OutgoingMessage[]
 }
 
-/** The steps of one relay. They remember in this process which messages are being published. */
+/**
+ * The steps of one relay. They remember in this process which messages are being published.
+ *
+ * @remarks
+ * Publish the messages in the order of their batch, and publish none after the lease has ended. With `strictOrder`, a
+ * batch has one message for each ordering key, so claim again at once after a batch that was not empty. Listeners miss
+ * the messages that these steps publish.
+ */
 export interface RelaySteps {
   /**
    * Claims a lane for `leaseMs` and returns its next messages. Those with `delivery: 'at-most-once'` are deleted by this

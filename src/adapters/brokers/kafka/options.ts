@@ -14,16 +14,36 @@ export interface KafkaBrokerOptions {
   /**
    * A larger message is quarantined without being sent. Keep it at or below `max.message.bytes` of the topics. Default
    * 1_000_000; 1_000 to 100_000_000.
+   *
+   * @remarks
+   * If it is higher, the relay has to search for each record that Kafka refuses, which is slow and stores other records
+   * several times. With Confluent's client, a topic whose limit is below 64 KiB keeps its order only with a matching
+   * `recordBytesMax`.
    */
   readonly recordBytesMax?: number | undefined
 }
 
 export interface KafkaTopicOptions {
-  /** The consumer group. Use one for each `name` of a consumer, or each gets only a part of the records. */
+  /**
+   * The consumer group. Use one for each `name` of a consumer, or each gets only a part of the records.
+   *
+   * @remarks
+   * If two names use one group through the same client, the second `start()` throws. Across clients or processes,
+   * `list` shows both as `queue-shared` within about a minute.
+   */
   readonly group: string
   /**
    * Where a new group begins: `now`, or a time in the past. The first start stores that place, and later ones keep it. A group that
    * has offsets goes on at them. Default: the oldest record.
+   *
+   * @remarks
+   * `now` means the first call of `start()` that reaches your database, also if Kafka is down or a topic is missing or
+   * forbidden until after a restart. The consumer then finds its place by the timestamps of the records. The place is
+   * stored for each group and topic, and another value of `startAt` does not change it. Partitions that are added later
+   * are read from their oldest record.
+   *
+   * The Cosmos DB store keeps no starting point, so `start()` refuses this option there. It cannot tell a forgotten
+   * group from a new one either, so each group without offsets warns if Kafka has already deleted records of its topic.
    */
   readonly startAt?: 'now' | Date | undefined
   /**
@@ -31,7 +51,13 @@ export interface KafkaTopicOptions {
    * that its producer has sent twice. Default false: such a record is quarantined.
    */
   readonly idFromOffset?: boolean | undefined
-  /** The partitions of a crashed process wait this long for another one, milliseconds. Default 30_000; 1_000 to 300_000. */
+  /**
+   * The partitions of a crashed process wait this long for another one, milliseconds. Default 30_000; 1_000 to 300_000.
+   *
+   * @remarks
+   * If the crashed process restarts sooner, Kafka rebalances and waits for the dead member. Its `start()` and the
+   * healthy instances then stand still for the rest of this time.
+   */
   readonly sessionTimeoutMs?: number | undefined
   /**
    * The oldest record that a reset of the offsets can bring back, milliseconds: `retention.ms` of the topics. Only for the

@@ -71,6 +71,13 @@ export interface QuorumQueueOptions {
  * A durable quorum queue that loses no messages: a full queue refuses new ones, and dead letters are moved at least
  * once.
  *
+ * @remarks
+ * - On RabbitMQ 4, `<name>.dead` is declared with `x-delivery-limit: 1000000`. Other programs must declare it the same
+ *   way.
+ * - Brokers before 3.10 need `arguments: { 'x-dead-letter-strategy': 'at-most-once' }`.
+ * - Declare queues when you deploy: on 3.10, a quorum queue younger than half a second does not survive a crash of the
+ *   broker.
+ *
  * @throws {TypeError} `deliveryLimit` without dead letters, because that would delete messages.
  */
 export function quorumQueue(name: string, options: QuorumQueueOptions = {}): QueueSpec {

@@ -41,6 +41,22 @@ const LOCK_MAX_MS = 300_000
 /**
  * Creates a broker for a relay.
  *
+ * @remarks
+ * - The Subject is the message's topic, and headers are application properties. If an id or ordering key has more than
+ *   128 characters, MessageId or SessionId holds its hash, and an application property holds the full value. Messages
+ *   without a key share eight sessions.
+ * - If the queue or topic is missing or forbidden, the whole relay waits. If `entity` is a function, only that message
+ *   is parked.
+ * - A throttled request is repeated after a second.
+ * - A partitioned queue or topic with duplicate detection refuses batches without a session, so such messages are sent
+ *   one by one.
+ * - The client's own retries hide the cause of a failure. With them, at-most-once messages are quarantined.
+ * - A connection that has been silent for 20 to 25 seconds is cut and opened again. Your own senders and receivers on
+ *   the client share that connection. Over WebSockets, or while the socket's send buffer is full, only the client
+ *   detects the silence, after two minutes. An idle consumer looks healthy meanwhile.
+ * - The adapter reads private members of the client. If a later version renames them, a cut or silent connection can
+ *   stall the relay and the consumer.
+ *
  * @param client - A `ServiceBusClient`, best with `retryOptions: { maxRetries: 0 }`. Close it after the relay has stopped.
  * @throws {TypeError} An option is missing, unknown or wrong.
  * @example
@@ -66,6 +82,17 @@ export function serviceBus(client: BusClient, options: ServiceBusOptions): Broke
 
 /**
  * Creates a source for a consumer: one queue, or one subscription of a topic.
+ *
+ * @remarks
+ * - In messages of other senders, the Subject is the type and the SessionId is the ordering key. A body that is an AMQP
+ *   value or sequence arrives as text if it is a string, and otherwise as JSON.
+ * - A consumer fetches at most 2,000 messages, whatever its `prefetch`.
+ * - A session is released when it has no more messages, and a busy one after 30 seconds. After `client.close()`, the
+ *   client's wait for a session can keep the process alive for a minute, so end with `process.exit()`.
+ * - If the service throttles a completion, that message comes again as a duplicate when its lock expires. With
+ *   sessions, the consumer closes that session, whose unsettled messages come again.
+ * - Replies go to the queue in ReplyTo, and need the right Send on it. ReplyToSessionId is not used.
+ * - `ready` of `depth()` includes locked messages.
  *
  * @param client - As for `serviceBus`; both may share it.
  * @throws {TypeError} An option is missing, unknown or wrong.

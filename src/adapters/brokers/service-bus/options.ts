@@ -13,7 +13,13 @@ export interface ServiceBusOptions {
   readonly entity: string | ((message: OutgoingMessage) => string)
   /** Sends the ordering key as the SessionId. Set it if a queue or subscription requires sessions. Default false. */
   readonly sessions?: boolean | undefined
-  /** A `ServiceBusAdministrationClient`, so that messages wait while their topic has no subscription. It needs the right Manage. */
+  /**
+   * A `ServiceBusAdministrationClient`, so that messages wait while their topic has no subscription. It needs the right Manage.
+   *
+   * @remarks
+   * The relay counts the subscriptions once a minute, and warns with `no-queue`. It does not see a message that matches
+   * no filter; a subscription without a filter keeps a copy of those.
+   */
   readonly admin?: BusTopicAdmin | undefined
 }
 

@@ -38,6 +38,15 @@ export type { SnsOptions, SqsOptions, SqsQueueOptions } from './options.ts'
 /**
  * Creates a broker for a relay that sends to SQS.
  *
+ * @remarks
+ * - A JSON payload is the body, and headers are attributes. Binary payloads and text with forbidden characters travel
+ *   as Base64, marked by the attribute `eo-encoding`.
+ * - AWS allows ten attributes, of which the trace context takes up to two. Headers that do not fit, or that AWS
+ *   refuses, travel together as JSON in the attribute `eo-headers`.
+ * - A message above the size limit of its queue or topic is quarantined.
+ * - In a FIFO queue, a message without an ordering key is its own group. With the relay's `strictOrder: false`, a later
+ *   entry of a batch can overtake one that AWS fails.
+ *
  * @param client - `new SQS(config)`. Messages that are sent at most once need `maxAttempts: 1`.
  * @throws {TypeError} The client has no methods, or an option is missing or unknown.
  * @example
@@ -60,6 +69,14 @@ export function sqs(client: SqsClient, options: SqsOptions): Broker {
 
 /**
  * Creates a broker for a relay that publishes to SNS. Messages wait while their topic is known to have no subscription.
+ *
+ * @remarks
+ * Messages travel as with {@link sqs}. The relay parks those of a topic that has neither a confirmed subscription nor
+ * an archive, and warns with `no-queue`. It asks once a minute, so it can miss the deletion of the last subscription
+ * for that long. Without the right `sns:GetTopicAttributes` it publishes as usual.
+ *
+ * In an alarm on `NumberOfNotificationsDelivered`, count missing data as 0. With several subscriptions, the copies of
+ * other messages can hide one that a filter has dropped.
  *
  * @param client - `new SNS(config)`. Messages that are sent at most once need `maxAttempts: 1`.
  * @throws {TypeError} The client has no methods, or an option is missing or unknown.
@@ -93,6 +110,19 @@ export function sns(client: SnsClient, options: SnsOptions): Broker {
 
 /**
  * Creates a source for a consumer: one queue, which may be subscribed to topics of SNS, with or without raw delivery.
+ *
+ * @remarks
+ * - Another sender's message needs an id. CloudEvents, MassTransit and NServiceBus have one; otherwise set the
+ *   consumer's `identify`. Prefer an id in the body: the header `sqs-message-id` changes when the sender repeats a
+ *   message, and when you redrive it. The header `sns-message-id` survives a redrive, but is missing with raw delivery.
+ * - No body is fetched from S3. A large message of NServiceBus has an empty body and the header `S3BodyKey`, so fetch
+ *   it in `decode`.
+ * - The visibility timeout is extended up to the twelve hours that SQS allows.
+ * - An idle consumer holds one of the client's 50 sockets, and a busy one a dozen or more. Raise `maxSockets` for many
+ *   queues.
+ * - `health()` warns if `maxReceiveCount` is below 5, or if the queue keeps messages for less than a day or for longer
+ *   than `queueRetentionMs`.
+ * - `whenMismatch: 'dead-letter'` and `replies` are not available.
  *
  * @param client - `new SQS(config)`.
  * @throws {TypeError} The client has no methods, the URL is invalid, or an option is unknown or out of range.

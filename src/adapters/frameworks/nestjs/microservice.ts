@@ -45,6 +45,10 @@ const KAFKA = 6
  * Returns a function for the methods with `@EventPattern`: return its result for their `@Ctx()`. It acknowledges after the
  * commit. An event of Nest has no id, so the sender must set one, or the inbox needs `identify`.
  *
+ * @remarks
+ * On RabbitMQ it needs `noAck: false`, and returns a failed event to the queue after a pause. Set `prefetchCount` to
+ * the size of your pool. `message.body` is the event's `data`.
+ *
  * @param microservice - The options of the microservice, to check its transport.
  * @throws {TypeError} The transport cannot deliver an event again.
  */

@@ -42,6 +42,9 @@ export interface IntentOptions<Job> {
   /**
    * The job's result after `rejected()` or a declined payment. `complete` (default): the job is completed with the result `{
    * rejected }`. `fail`: the job fails permanently.
+   *
+   * @remarks
+   * In pg-boss and Graphile Worker, `fail` uses up the job's retries.
    */
   readonly whenRejected?: 'complete' | 'fail' | undefined
 }
@@ -67,6 +70,11 @@ export interface LeasedOptions extends LeaseOptions {
 /**
  * Called with a job that must not be tried again, before the runner gets the result. If it throws, the runner tries the
  * job again.
+ *
+ * @remarks
+ * A job must not be tried again if it has no key, its key was used with other data, its steps have changed, or its
+ * operation is parked. The same holds after it has lost its database connection ten times within a day, because the job
+ * may be crashing the database.
  */
 export type OnPoison<Job> = (job: Job, poison: Poison) => void | Promise<void>
 
