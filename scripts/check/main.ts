@@ -45,6 +45,8 @@ const steps: readonly Step[] = [
   { name: 'links', command: 'node scripts/check/links.ts' },
   { name: 'errors', command: 'node scripts/docs/check-errors.ts' },
   { name: 'options', command: 'node scripts/docs/check-options.ts' },
+  { name: 'warnings', command: 'node scripts/docs/check-warnings.ts' },
+  { name: 'cli', command: 'node scripts/docs/check-cli.ts' },
   { name: 'guarantees', command: 'node scripts/docs/check-guarantees.ts' },
   { name: 'dead code', command: 'knip --no-progress' },
   { name: 'exports', command: 'node scripts/check/exports.ts', after: ['build'] },

@@ -181,7 +181,7 @@ test('the commands that list prints for findings end them, and a missing table h
 
 test('docs/reference/cli.md explains every state of a finding', () => {
   const page = readFileSync('docs/reference/cli.md', 'utf8')
-  expect(Object.keys(FINDING_STEPS).filter((state) => !page.includes(`| \`${state}\` |`))).toEqual([])
+  expect(Object.keys(FINDING_STEPS).filter((state) => !page.includes(`- \`${state}\`: `))).toEqual([])
 })
 
 test('standstills name the next step once for each place and state, with the sentences of list', () => {

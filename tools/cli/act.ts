@@ -31,6 +31,10 @@ export const IF_VERSION = [
   'do nothing if the operation has changed since `show` printed this version',
 ] as const
 
+/** For the acts on messages. */
+export const OUTBOX = ['--outbox', 'the ids are messages that could not be published'] as const
+export const INBOX = ['--inbox', 'the ids are messages that a consumer could not process'] as const
+
 type Perform<Result> = (admin: LiveAdmin, act: VersionedActOptions) => Promise<Result>
 
 /** Performs an act on one operation or call. Scripts read the answer from standard output, so notices go to standard error. */

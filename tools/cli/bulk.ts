@@ -31,9 +31,9 @@ const FILTERS = ['all', 'waiting', 'cause', 'error', 'kind', 'scope', 'topic', '
 
 export function bulkOptions(command: Command, act: BulkAct): Command {
   command
-    .option('--all', 'instead of an id: all that are parked or in quarantine; the next options select some')
-    .option('--waiting', 'those that wait for their next attempt')
-    .option('--cause <cause>', 'the state or reason that `list` shows')
+    .option('--all', 'all that are parked or in quarantine; the next options select some')
+    .option('--waiting', 'those that wait for their next attempt; needs --all, another filter or message ids')
+    .option('--cause <cause>', 'the state or reason that `list` shows; `unknown` work is selected only by this flag')
     .option('--error <text>', 'a part of the last error, or its place: src/tax.ts:12')
   if (act !== 'discard') command.option('--kind <kind>', 'the kind of job').option(...SCOPE_FILTER)
   if (act !== 'cancel') {

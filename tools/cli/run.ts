@@ -15,8 +15,8 @@ import { refuseMisreadWords } from './windows-input.ts'
 const EXIT_CODES = `
 Exit codes: 0 success, 1 failure, 2 wrong arguments or configuration, 3 differences (compare), 4 nothing matched (erase), 130 or 143 stopped by SIGINT or SIGTERM.`
 
-/** Runs the arguments of the command line and returns the exit code. Never throws. */
-export async function run(words: readonly string[], version: string, io: CliIo): Promise<number> {
+/** All commands with their help, from which docs/reference/cli.md is generated too. */
+export function programOf(version: string, io: CliIo): Command {
   const program = new Command('effectively-once')
     .description('Creates the tables, publishes messages, and shows and repairs what is stuck.')
     .version(version)
@@ -29,6 +29,12 @@ export async function run(words: readonly string[], version: string, io: CliIo):
   for (const register of Object.values(commands)) register(program, io)
   // Sub-commands do not inherit it from a parent that got it later.
   inherit(program)
+  return program
+}
+
+/** Runs the arguments of the command line and returns the exit code. Never throws. */
+export async function run(words: readonly string[], version: string, io: CliIo): Promise<number> {
+  const program = programOf(version, io)
   try {
     refuseMisreadWords(words)
     await program.parseAsync(words, { from: 'user' })

@@ -35,6 +35,16 @@ const turns = /* @__PURE__ */ processWide('explorations', () => ({ last: Promise
  * While it runs, it replaces the clock and the timers, and refuses connections to other servers than the provider. So no other
  * test may run in the same process meanwhile.
  *
+ * @remarks
+ * A crash runs no `catch` or `finally` block, and the promises of the crashed process never settle. Vitest waits for each
+ * `expect(promise).resolves` or `.rejects`, so write `expect(await promise)` in your application's functions.
+ *
+ * The clock moves `Date`, `performance.now`, the global timers and `AbortSignal.timeout`, but not `node:timers/promises`. A
+ * `setTimeout` of more than five seconds in a handler costs five real seconds in each schedule; use `op.sleep`. `Math.random`
+ * is seeded, but `node:crypto` is not, and a run that takes other steps under the same faults fails.
+ *
+ * The first exploration creates a database, and keeps its 40 MB in `node_modules/.cache/effectively-once` for later ones.
+ *
  * @throws {ExploreFailed} A schedule has failed, or the schedules would prove nothing. The message tells the shortest stories.
  * @throws {TypeError} An invalid option, or an application on another store than PostgreSQL.
  * @example

@@ -4,7 +4,16 @@
  * @module
  */
 
-/** A mistake that `explore` has seen by itself, such as a call that has taken effect twice. */
+/**
+ * A mistake that `explore` has seen by itself, such as a call that has taken effect twice.
+ *
+ * @remarks
+ * The other findings are: a statement that changed rows in two attempts outside a guarded transaction; an effect's `request`
+ * that differs between attempts without a deploy; emitted values that come twice after a broken stream; a failed payment of
+ * `processing` that changes nothing; and a caught error whose class or fields are not stored.
+ *
+ * A repeated webhook or `at-least-once` call is no finding.
+ */
 export interface Finding {
   readonly problem: string
   /** `file:line`, if the stack shows your code. */

@@ -154,5 +154,5 @@ test.concurrent('show finds an operation by key, provider key and id, with its h
 
 test('docs/reference/cli.md explains every state of a group', () => {
   const page = readFileSync('docs/reference/cli.md', 'utf8')
-  expect(Object.keys(GROUP_STEPS).filter((state) => !page.includes(`| \`${state}\` |`))).toEqual([])
+  expect(Object.keys(GROUP_STEPS).filter((state) => !page.includes(`- \`${state}\`: `))).toEqual([])
 })

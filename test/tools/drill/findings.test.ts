@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import pg from 'pg'
 import { expect, test } from 'vitest'
-import { anchorsOf, fencesOf } from '../../../scripts/docs/markdown.ts'
+import { anchorsOf } from '../../../scripts/docs/markdown.ts'
 import { adviceOf } from '../../../tools/drill/advice/advise.ts'
 import { CAUSES } from '../../../tools/drill/advice/failure.ts'
 import { adviceFor, exits, findings } from '../../../tools/drill/report/findings.ts'
@@ -132,13 +132,15 @@ test('every link leads to its section in a guide that the package ships, and eve
 })
 
 test('the SQL of the guide runs', async () => {
-  const blocks = fencesOf(readFileSync(GUIDE, 'utf8')).filter(({ words }) => words[0] === 'sql')
+  const blocks = readFileSync('examples/drills/fixes.sql', 'utf8')
+    .split(/^-- #region .+$/m)
+    .slice(1)
   expect(blocks.length).toBeGreaterThan(10)
   const database = await createDatabase()
   const client = new pg.Client({ connectionString: database.url })
   await client.connect()
   try {
-    for (const { code } of blocks) await client.query(code.replaceAll('$1', "'d-1'"))
+    for (const code of blocks) await client.query(code.replaceAll('$1', "'d-1'"))
     const { rows } = await client.query(
       'select (select state from orders), (select done from claims), status from handled',
     )

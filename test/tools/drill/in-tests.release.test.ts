@@ -5,7 +5,7 @@ import pg from 'pg'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { type PostgresService, startPostgres } from '../../../tools/services/postgres.ts'
 import { eventually } from '../../support/eventually.ts'
-import { blockOf, installPacked, projectIn, shell } from './user-project.ts'
+import { exampleOf, installPacked, projectIn, shell } from './user-project.ts'
 
 vi.setConfig({ maxConcurrency: 2 })
 
@@ -38,6 +38,7 @@ const FAILING = ['no fault', 'delivery 1 alone', 'delivery 2 alone']
 const RUNNERS = [
   {
     runner: 'Vitest',
+    example: 'in-tests/vitest.mjs',
     file: 'orders.test.mjs',
     line: 'node node_modules/vitest/vitest.mjs run',
     imports: "import { beforeAll, test } from 'vitest'",
@@ -45,6 +46,7 @@ const RUNNERS = [
   },
   {
     runner: 'Jest',
+    example: 'in-tests/jest.cjs',
     file: 'orders.test.js',
     line: 'node node_modules/jest/bin/jest.js --detectOpenHandles --cacheDirectory .cache',
     imports: '',
@@ -52,6 +54,7 @@ const RUNNERS = [
   },
   {
     runner: 'node:test',
+    example: 'in-tests/node-test.ts',
     file: 'orders.test.mjs',
     line: 'node --test --test-reporter tap',
     imports: "import { before as beforeAll, test } from 'node:test'",
@@ -61,8 +64,8 @@ const RUNNERS = [
 
 test.concurrent.for(RUNNERS)(
   'R48: $runner fails with one line for each failing window',
-  async ({ runner, file, line }) => {
-    const project = await projectIn(root, { 'orders.drill.ts': FAILS, [file]: blockOf(runner) })
+  async ({ example, file, line }) => {
+    const project = await projectIn(root, { 'orders.drill.ts': FAILS, [file]: exampleOf(example) })
     const { code, output } = await shell(line, project, onServer())
     expect(windowsIn(output).toSorted(), output).toEqual(FAILING.toSorted())
     expect(output).not.toMatch(/open handle|did not exit|codeHash/)
@@ -143,7 +146,7 @@ test.concurrent.for([
 })
 
 test.concurrent('R48: the program of the guide writes the reports of a drill that fails', async () => {
-  const project = await projectIn(root, { 'orders.drill.ts': FAILS, 'main.mjs': blockOf('Reports') })
+  const project = await projectIn(root, { 'orders.drill.ts': FAILS, 'main.mjs': exampleOf('in-tests/reports.ts') })
   expect((await shell('node main.mjs', project, onServer())).code).toBe(1)
   expect(await reportsOf(project)).toEqual(REPORTS)
 })
@@ -153,8 +156,10 @@ const reportsOf = async (project: string): Promise<readonly string[]> =>
   (await readdir(join(project, 'drill-reports'))).filter((name) => !name.startsWith('.')).toSorted()
 
 /** The commands of a job after `npm ci`. The programs of GitHub and GitLab only print their arguments. */
-function scriptOf(heading: string): string {
-  const commands = [...blockOf(heading).matchAll(/^ +- (?:run: )?((?:npx|gh|glab) .+)$/gm)].map(([, line]) => line)
+function scriptOf(job: string): string {
+  const commands = [...exampleOf(`ci/${job}.yml`).matchAll(/^ +- (?:run: )?((?:npx|gh|glab) .+)$/gm)].map(
+    ([, line]) => line,
+  )
   return ['set -e', 'gh() { echo "release: $*"; }', 'glab() { gh "$@"; }', ...commands].join('\n')
 }
 
@@ -162,11 +167,11 @@ const TAG = { GITHUB_REF_NAME: 'v1.0.0', CI_COMMIT_TAG: 'v1.0.0' }
 
 // The first one as in the guide, on a PostgreSQL of its own.
 test.concurrent.for([
-  ['GitLab', () => ({})],
-  ['GitHub Actions', onServer],
-] as const)('R48: the commands for %s attach the certificate of a drill that passes', async ([heading, env]) => {
+  ['gitlab', () => ({})],
+  ['github', onServer],
+] as const)('R48: the commands for %s attach the certificate of a drill that passes', async ([job, env]) => {
   const project = await projectIn(root, { 'orders.drill.ts': PASSES })
-  const { code, output } = await shell(scriptOf(heading), project, { ...TAG, ...env() })
+  const { code, output } = await shell(scriptOf(job), project, { ...TAG, ...env() })
   expect(output).toContain('release: release create v1.0.0 drill-reports/orders.json --')
   expect(code).toBe(0)
   expect(await reportsOf(project)).toEqual(REPORTS)
@@ -175,7 +180,7 @@ test.concurrent.for([
 
 test.concurrent('R48: the job with a service on another host leaves its reports when the drill fails', async () => {
   // 127.1 is this machine, under a name that the drill treats as another host.
-  const script = scriptOf('With a service container').replace('--allow-host database', '--allow-host 127.1')
+  const script = scriptOf('gitlab-service').replace('--allow-host database', '--allow-host 127.1')
   const project = await projectIn(root, { 'orders.drill.ts': FAILS })
   const { code } = await shell(script, project, { DATABASE_URL: server.urlOf('drill').replace('127.0.0.1', '127.1') })
   expect(code).toBe(1)

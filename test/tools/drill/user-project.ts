@@ -1,23 +1,17 @@
-/** A project of a user, with the packed package and the blocks of docs/operate/drills.md. */
+/** A project of a user, with the packed package and the examples that docs/operate/drills.md names. */
 import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { chmod, mkdir, mkdtemp, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
-import { fencesOf } from '../../../scripts/docs/markdown.ts'
 import { installOnDemand, ON_DEMAND } from '../../../scripts/on-demand/install.ts'
 import { command, install } from '../../support/built.ts'
 
 const execute = promisify(execFile)
-const GUIDE = readFileSync('docs/operate/drills.md', 'utf8')
 
-/** The first block of code below a heading of the guide. */
-export function blockOf(heading: string): string {
-  const [block] = fencesOf(GUIDE.split(`\n### ${heading}\n`)[1] ?? '')
-  if (block === undefined) throw new Error(`the guide has no block below "${heading}"`)
-  return block.code
-}
+/** A file below examples/drills. */
+export const exampleOf = (path: string): string => readFileSync(`examples/drills/${path}`, 'utf8')
 
 /** A temporary folder with node_modules. Projects are folders in it. */
 export async function installPacked(...more: readonly string[]): Promise<string> {

@@ -11,7 +11,8 @@ test('the command of the guide prints the report of the guide, with links to its
   const { start, client, url } = await stage(context)
   await client.query('create table effectively_once_throw_away ()')
   const { origin } = await start(ORDERS)
-  const [line, report] = fencesOf(GUIDE).map(({ code }) => code.replaceAll('http://127.0.0.1:3000', origin))
+  const section = GUIDE.slice(GUIDE.indexOf('\n## Probe a running service\n'))
+  const [line, report] = fencesOf(section).map(({ code }) => code.replaceAll('http://127.0.0.1:3000', origin))
   const { code, stdout } = await new Promise<{ code: unknown; stdout: string }>((done) => {
     execFile('sh', ['-c', String(line).replace(/postgres:\S+/, url)], (error, stdout) =>
       done({ code: error?.code, stdout }),

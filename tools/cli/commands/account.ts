@@ -28,6 +28,10 @@ interface AccountFlags extends ActFlags, RateFlags, Pick<AccountFilter, 'cause' 
 const USAGE =
   'account takes either a provider key or an operation id, or an operation id with --effect NAME and --rows COUNT, or --all with --effect NAME, or --refused with --kind KIND, or --lost-until TIME'
 
+const NOTES = `
+Nothing is sent to the provider, so any refund is up to you. You cannot undo this for a refused job or for lost
+commits.`
+
 export function account(program: Command, io: CliIo): void {
   const what = 'mark a listed call, or all those of an operation, as handled: refunded, or accepted'
   rateOptions(actOptions(program.command('account [provider-key-or-id]').description(what)))
@@ -43,6 +47,7 @@ export function account(program: Command, io: CliIo): void {
     )
     .option('--lost-until <time>', 'accept the lost commits whose window in `list` ends at this time')
     .option(...IF_VERSION)
+    .addHelpText('after', NOTES)
     .action((subject: string | undefined, flags: AccountFlags) => {
       if (flags.lostUntil !== undefined) return acceptLoss(flags.lostUntil, subject, flags, io)
       return subject === undefined ? accountForAll(flags, io) : accountForOne(subject, flags, io)

@@ -11,14 +11,16 @@ import type { CliIo } from '../io.ts'
 
 const DONE = ['cancelled', 'cancelling', 'needsRetry']
 
+const NOTES = `
+A cancel cannot be undone. If a keyed call without \`reconcile\` is in doubt, the job first repeats it, which may
+charge the customer.`
+
 export function cancel(program: Command, io: CliIo): void {
   const what = 'end a job or an operation as rejected, after its compensation'
   bulkOptions(actOptions(program.command('cancel [id]').description(what)), 'cancel')
-    .option(
-      '--no-resend',
-      'leave a keyed call in doubt to `resolve`; by default one without reconcile is repeated, and may charge',
-    )
+    .option('--no-resend', 'do not repeat a call in doubt; the job waits for `resolve`')
     .option(...IF_VERSION)
+    .addHelpText('after', NOTES)
     .action(async (id: string | undefined, flags: BulkFlags) => {
       if (isBulk(id === undefined ? [] : [id], flags)) return await actOnMany('cancel', [], flags, io)
       const reference = { id: id as string }

@@ -22,7 +22,7 @@ export function compare(program: Command, io: CliIo): void {
     .addOption(new Option('--sign <sign>', 'negative compares the refunds').choices(['positive', 'negative']))
     .option('--edge-ms <ms>', "how far the provider's time can be from ours (default: 600000)", wholeNumber)
     .option('--accept-failed', 'a row that shows a payment as failed settles the call with its id')
-    .option('--csv <file>', 'write all differences to this file')
+    .option('--csv <file>', 'write all differences to this file; the output has 20 of each kind')
     .optionsGroup('Reading the file:')
     .option('--column <role=name>', `the column for ${ROLES.join(', ')}; may be repeated`, withColumn)
     .option('--where <column=value>', 'compare only such rows; may be repeated', withCondition)
@@ -33,7 +33,8 @@ export function compare(program: Command, io: CliIo): void {
     .option('--minor-units', 'amounts are in cents, or the smallest unit of their currency')
     .addHelpText(
       'after',
-      '\nExit code 3 means that there are differences, and 1 that the comparison has failed, is incomplete, or has probably misread the file.',
+      '\n--from and --to are required.\n' +
+        'Exit code 3 means that there are differences, and 1 that the comparison has failed, is incomplete, or has probably misread the file.',
     )
     .action(async (file: string, flags: CompareFlags) => {
       // Other commands start without the CSV parser.

@@ -5,7 +5,7 @@
  */
 
 import type { Command } from 'commander'
-import { actOnMessages, actOptions } from '../act.ts'
+import { actOnMessages, actOptions, INBOX, OUTBOX } from '../act.ts'
 import { actOnMany, type BulkFlags, bulkOptions, isBulk } from '../bulk.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { printList } from '../listing.ts'
@@ -16,9 +16,13 @@ export function discard(program: Command, io: CliIo): void {
     actOptions(program.command('discard [id...]').description('delete messages in quarantine, or waiting ones')),
     'discard',
   )
-    .option('--outbox', 'the ids are messages that could not be published')
-    .option('--inbox', 'the ids are messages that a consumer could not process')
+    .option(...OUTBOX)
+    .option(...INBOX)
     .option('--final', 'remove their content now instead of after 24 hours; cannot be undone')
+    .addHelpText(
+      'after',
+      '\nQuarantined messages never expire by themselves. The audit log keeps their ids, but not their content.',
+    )
     .action(async (ids: readonly string[], flags: BulkFlags) => {
       const { outbox = false, inbox = false, final } = flags
       if (outbox === inbox)

@@ -27,9 +27,14 @@ export interface DoctorReport {
 
 const NOT_ACCEPTED = '--accept does not apply, because this error has kept a check from running.'
 
+const NOTES = `
+Run it after \`migrate\`, with the application's role. It writes nothing. It exits with 1 if a finding endangers
+the guarantee or stops the application.`
+
 export function doctor(program: Command, io: CliIo): void {
   onceOptions(program.command('doctor').description('check the database and its settings before a deploy'))
-    .option('--accept <code...>', 'report these errors as warnings, such as fsync')
+    .option('--accept <code...>', 'report these errors as warnings, such as fsync on Neon')
+    .addHelpText('after', NOTES)
     .action(async (flags: DoctorFlags) => {
       const hasProgram = findConfig(flags.config, io) !== undefined
       // Without `isLong`, a slow command calls `once.check()`, which may write.

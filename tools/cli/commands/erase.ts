@@ -45,6 +45,10 @@ const NO_MATCH =
 
 const repeated = (value: string, earlier: readonly string[] = []): readonly string[] => [...earlier, value]
 
+const NOTES = `
+The exit code is 1 if some of the selected data has to stay, and 4 if a selection matches nothing. The file has
+one id in each line. Remove a title other than \`id\` or \`customer_id\`, because it could count as an id.`
+
 export function erase(program: Command, io: CliIo): void {
   actOptions(program.command('erase').description('empty the stored data of a tenant or customer; cannot be undone'))
     .option('--scope <scope>', `operations whose scope begins so: one name, or a list such as ${SCOPE_EXAMPLE}`)
@@ -57,6 +61,7 @@ export function erase(program: Command, io: CliIo): void {
     .option('--file <file>', `erase each id of this list: as a scope, or in place of ${EACH} in the flags above`)
     .option('--dry-run', 'show what would be erased and left, change nothing')
     .option('--batch-rows <n>', 'rows looked at in one transaction (default: 1000; at most 4000)', wholeNumber)
+    .addHelpText('after', NOTES)
     .action(async (flags: EraseFlags) => {
       const { actor, reason, dryRun, batchRows } = flags
       const selections = await selectionsOf(flags, io)

@@ -24,7 +24,7 @@ export function finish(program: Command, io: CliIo): void {
     .requiredOption('--job <kind>', 'name of a kind from once.define that takes the same steps')
     .option('--payload <json>', 'payload for the job (default: the stored one)')
     .option('--status <status>', 'status of the response to a later retry, 200 to 299, or none for once.run')
-    .option('--key <key>', 'the key, if an earlier release stored the operation and the job reads op.key')
+    .option('--key <key>', "the operation's key, if it was not stored and the job reads op.key")
     .option(...IF_VERSION)
     .action(async (id: string, flags: FinishFlags) => {
       const { job, key, actor, reason, ifVersion } = flags

@@ -16,7 +16,7 @@ import { wholeNumber } from '../whole-number.ts'
 
 export function jobs(program: Command, io: CliIo): void {
   onceOptions(program.command('jobs').description('list jobs by kind and state, with key and due time'))
-    .addOption(new Option('--state <state>', 'default: processing, which stands for the next five').choices(JOB_STATES))
+    .addOption(new Option('--state <state>', 'the default, processing, stands for the next five').choices(JOB_STATES))
     .option('--kind <kind>', 'the kind of job')
     .option(...SCOPE_FILTER)
     .option('--limit <n>', 'jobs (default: 100; at most 1000)', wholeNumber)

@@ -13,6 +13,7 @@ import type { LiveOnce } from '../../../src/once/once-type.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { pausedJobs } from '../list/findings.ts'
 import { runningProcesses } from '../list/processes.ts'
+import { STATE_LINES } from '../list/states.ts'
 import { withSameTarget } from '../list/target-flags.ts'
 import { type Listed, printList } from '../listing.ts'
 import { isOnMongo, type OnceFlags, onceOptions, withOnce } from '../load-once.ts'
@@ -30,13 +31,19 @@ const STATES = ['processing', 'unknown', 'parked', 'refused'] as const
 const ROWS = 100
 const OVERVIEW_ROWS = 10
 
+const NOTES = `
+It only reads, and exits with 1 if it cannot read a part. Work that waits for the next \`once.work({ forMs })\` is
+not listed. The first six states last until you act:
+${STATE_LINES}`
+
 export function list(program: Command, io: CliIo): void {
   onceOptions(program.command('list').description('list all stuck work, with the cause and the next step'))
     .addOption(new Option('--only <list>', 'show only this list (default: all)').choices(PLACES))
     .option('--state <state...>', `show only operations in these states: ${STATES.join(', ')}`)
     .option('--limit <n>', 'rows of each list (default: 10, or 100 with a filter or --json; at most 1000)', wholeNumber)
-    .option('--after <id>', 'continue after this entry; needs --only operations or --only inbox')
+    .option('--after <id>', 'continue after this entry; needs `--only operations`, `--only inbox` or `--state refused`')
     .option('--still-ms <ms>', 'time that a call, a handler or a due job may take (default: 3000)', wholeNumber)
+    .addHelpText('after', NOTES)
     .action(async (flags: ListFlags) => {
       checkFlags(flags)
       const { json = false } = flags

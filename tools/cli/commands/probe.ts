@@ -60,7 +60,12 @@ export function probe(program: Command, io: CliIo): void {
       'after',
       `\nExample:\n  probe ${EXAMPLE}\n\n` +
         'In the URL, headers, bodies and counts, {id} is a new UUID for each test and {number} a new integer.\n' +
-        'The probe makes real effects, locks tables and ends sessions of the service.\n' +
+        'The key equals {id}. Name another place for it with --key, or put {id} where the service expects the id of an\n' +
+        'event. A body that is neither JSON nor a form needs a Content-Type header. Turn off signature checks for the test.\n\n' +
+        'Each request must change the count by the same amount: sum(cents) works, and max(id) does not. The query runs\n' +
+        'read-only for at most five seconds, and returns at most one row. If other programs change the count too, add\n' +
+        "where ref = '{id}'. For a Unix socket, write --database postgres://app@/shop_test?host=/var/run/postgresql.\n\n" +
+        'The probe makes up to about 40 real effects and removes none. It locks tables and ends sessions of the service.\n' +
         'The exit code is 1 if a test failed or was not finished, and 2 if the probe could not start or cannot trust the count.',
     )
     .action(async (url: string | undefined, flags: ProbeFlags, { args }: Command) => {

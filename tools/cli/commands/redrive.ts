@@ -6,15 +6,20 @@
 
 import { type Command, Option } from 'commander'
 import type { QuarantineReference } from '../../../src/admin/repair/quarantine.ts'
-import { actOnMessages, actOnOne, actOptions, IF_VERSION } from '../act.ts'
+import { actOnMessages, actOnOne, actOptions, IF_VERSION, INBOX, OUTBOX } from '../act.ts'
 import { actOnMany, type BulkFlags, bulkOptions, isBulk } from '../bulk.ts'
 import { type CliIo, UsageError } from '../io.ts'
+
+const NOTES = `
+Completed steps stay done. A job becomes due, but a request continues only when its caller retries. A message
+keeps its id and its place in the order. --override can apply it twice. A filter leaves out operations that are
+\`expired\`, \`shared-id\`, \`other-secret\` or \`other-type\`, unless --cause names that reason.`
 
 export function redrive(program: Command, io: CliIo): void {
   const what = 'let a parked or refused operation run again, or send messages back from quarantine'
   bulkOptions(actOptions(program.command('redrive [id...]').description(what)), 'redrive')
-    .option('--outbox', 'the ids are messages that could not be published')
-    .option('--inbox', 'the ids are messages that a consumer could not process')
+    .option(...OUTBOX)
+    .option(...INBOX)
     .option('--override', 'with --inbox: also if the consumer may have forgotten whether it processed the message')
     .addOption(
       new Option('--refused', 'with --kind: all that a provider has refused; their customers may have paid since')
@@ -28,6 +33,7 @@ export function redrive(program: Command, io: CliIo): void {
       ).conflicts(['inbox', 'outbox']),
     )
     .option(...IF_VERSION)
+    .addHelpText('after', NOTES)
     .action(async (ids: readonly string[], flags: BulkFlags) => {
       const reference = quarantineReference(ids, flags)
       if (isBulk(ids, flags)) return await actOnMany('redrive', ids, flags, io)

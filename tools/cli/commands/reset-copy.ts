@@ -15,11 +15,16 @@ interface ResetFlags extends ActFlags {
   readonly dryRun?: boolean
 }
 
+const NOTES = `
+It needs PostgreSQL. It refuses while a relay, worker or consumer is at work, but can miss idle ones. Check the address of the
+database, and try --dry-run first.`
+
 export function resetCopy(program: Command, io: CliIo): void {
   const what = 'delete the unpublished messages and unfinished jobs in a copy of a database; cannot be undone'
   actOptions(program.command('reset-copy').description(what))
     .requiredOption('--environment <name>', 'the environment that will use the copy, for example staging')
     .option('--dry-run', 'count what would be deleted, change nothing')
+    .addHelpText('after', NOTES)
     .action(async (flags: ResetFlags) => {
       const { actor, reason, environment, dryRun } = flags
       const reset = await withOnce(flags, io, (once) => once.admin.resetCopy({ actor, reason, environment, dryRun }), {

@@ -30,19 +30,25 @@ interface ResolveFlags extends ActFlags {
   readonly confirm?: number
 }
 
+const NOTES = `
+An id without --effect ends the whole operation, and its remaining steps never run. If stored evidence
+contradicts you, nothing is changed. With --kind all calls get the same result, so write \`null\` for the
+provider's id.`
+
 export function resolve(program: Command, io: CliIo): void {
   actOptions(program.command('resolve [id]').description('record the result that you found at the provider'))
     .option('--effect <name>', 'the call of this operation whose result you found')
     .option('--provider-key <key>', 'the call that was made with this key, instead of an operation id')
-    .option('--found <json>', 'the call took effect; its result as JSON')
+    .option('--found <json>', 'the call took effect; its result, with every field that the handler reads')
     .option('--not-applied', 'the call did not take effect, and never will')
     .option('--whole-operation', 'end the whole operation with this result; its remaining steps never run')
-    .option('--final', 'for a whole operation: no undo, and earlier releases return the result at once')
+    .option('--final', 'for a whole operation: give up the undo')
     .option('--against-evidence', 'store it despite objections, and without a check by reconcile; audited')
     .option('--dry-run', 'show the evidence and the objections, change nothing')
     .option('--kind <kind>', 'instead of an id, with --effect: a dry run for all calls in doubt that move no money')
     .option('--confirm <count>', 'with --kind: resolve them, if they are as many as in the dry run', wholeNumber)
     .option(...IF_VERSION)
+    .addHelpText('after', NOTES)
     .action(async (id: string | undefined, flags: ResolveFlags) => {
       if ((flags.kind ?? flags.confirm) !== undefined) return await resolveAll(id, flags, io)
       const reference = referenceOf(id, flags)

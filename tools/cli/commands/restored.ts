@@ -28,6 +28,10 @@ const ENDS = {
   busy: 'The command did not finish, because other transactions held locks. Run it again before you start any process.',
 }
 
+const NOTES = `
+This is a step of docs/operate/restore.md, and cannot be undone. --confirm needs --skip-sequences, which may be
+0.`
+
 export function restored(program: Command, io: CliIo): void {
   const what = 'after a restore to an earlier time: keep jobs from repeating the calls of the lost window'
   const time = (text: string) => instant(text)
@@ -37,6 +41,7 @@ export function restored(program: Command, io: CliIo): void {
     .option('--skip-sequences <count>', 'each sequence skips so many numbers; without a window, only that', wholeNumber)
     .option('--keep-sequence <name...>', 'these sequences skip nothing')
     .option('--confirm', 'carry out the plan; without it, nothing is changed')
+    .addHelpText('after', NOTES)
     .action(async (flags: RestoredFlags) => {
       const { actor, reason, from: fromMs, to: toMs, skipSequences, keepSequence: keepSequences, confirm } = flags
       const options = { actor, reason, fromMs, toMs, skipSequences, keepSequences, confirm }

@@ -10,7 +10,9 @@ import type { CliIo } from '../io.ts'
 import { jsonFlag } from '../json-flag.ts'
 
 export function signal(program: Command, io: CliIo): void {
-  actOptions(program.command('signal <id> <name>').description('give a job the signal that it waits for'))
+  actOptions(
+    program.command('signal <id> <name>').description('give a job the signal that it waits for; cannot be undone'),
+  )
     .requiredOption('--value <json>', 'the value for op.waitFor, as its usual sender would give it')
     .option(...IF_VERSION)
     .action(async (id: string, name: string, flags: ActFlags & { readonly value: string }) => {

@@ -6,7 +6,7 @@
 
 import type { Command } from 'commander'
 import type { UndoReference } from '../../../src/admin/repair/undo.ts'
-import { type ActFlags, actOnMessages, actOnOne, actOptions, IF_VERSION } from '../act.ts'
+import { type ActFlags, actOnMessages, actOnOne, actOptions, IF_VERSION, INBOX, OUTBOX } from '../act.ts'
 import { type CliIo, UsageError } from '../io.ts'
 import { referenceOf } from './resolve.ts'
 
@@ -24,15 +24,19 @@ const FORMS = `
   undo redrive|discard --outbox|--inbox ID...
   undo account PROVIDER_KEY`
 
+const NOTES = `
+An act can be undone for 24 hours, newest first, but not after its operation or message has run again. A worker
+takes a job within seconds, or 30 seconds after \`resolve\`. The forms are:${FORMS}`
+
 export function undo(program: Command, io: CliIo): void {
   const what = 'take back a resolve, redrive, finish, discard or account, unless later work depends on it'
   actOptions(program.command('undo <act> [id...]').description(what))
     .option('--effect <name>', 'the call that was resolved; without it, the whole operation')
     .option('--provider-key <key>', 'the call that was resolved, instead of an operation id')
-    .option('--outbox', 'the ids are messages that could not be published')
-    .option('--inbox', 'the ids are messages that a consumer could not process')
+    .option(...OUTBOX)
+    .option(...INBOX)
     .option(...IF_VERSION)
-    .addHelpText('after', `\nForms:${FORMS}`)
+    .addHelpText('after', NOTES)
     .action(async (verb: string, ids: readonly string[], flags: UndoFlags) => {
       if (verb !== 'resolve' && (flags.effect ?? flags.providerKey) !== undefined) throw wrongUse()
       if (flags.outbox === true || flags.inbox === true) return await undoMessages(verb, ids, flags, io)

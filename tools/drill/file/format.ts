@@ -46,7 +46,13 @@ export interface DrillProvider {
   stop(): Promise<void>
 }
 
-/** A request to the handler's server. It is repeated unchanged until the answer is final. */
+/**
+ * A request to the handler's server. It is repeated unchanged until the answer is final.
+ *
+ * @remarks
+ * The drill retries after 5xx, 408, 409, 423, 425 and 429. To tell "in progress" from "done", it compares a 409 or 202 with the
+ * response to a repeat without any fault.
+ */
 export interface RequestDelivery {
   readonly path: string
   /** Default POST. */
@@ -105,20 +111,59 @@ export interface DrillFile<P extends DrillProvider = DrillProvider> {
   readonly name?: string | undefined
   /** Creates the tables: SQL or a function. Runs once; each run gets a copy of the database. */
   readonly setUp?: string | ((place: Omit<DrillPlace, 'provider'>) => unknown) | undefined
-  /** Durable queues that exist, and are empty, when a run starts. `start` may declare them with its own arguments. */
+  /**
+   * Durable queues that exist, and are empty, when a run starts. `start` may declare them with its own arguments.
+   *
+   * @remarks
+   * They must not be exclusive or auto-delete. Declare exchanges and bindings in `start`, because each run gets fresh queues. Let
+   * the process exit on the connection's `error` and `close`; the drill restarts it.
+   *
+   * The drill also deletes the other queues that the handler has declared. On your own broker it does so only if the virtual host
+   * has a throw-away name; otherwise list them here. If dead letters return after a delay, keep it below `settleMs`.
+   */
   readonly queues?: readonly string[] | undefined
   /**
    * Gives each run a Redis of its own, as `redisUrl` and REDIS_URL. It holds only the keys that `setUp` wrote. Needs
    * `redis-server` or `valkey-server`. Default: a handler that connects to Redis gets an empty one in its place.
+   *
+   * @remarks
+   * Only the handler is redirected from another Redis on this machine; if `effects` connects to the original, the drill stops.
+   * Cluster and Sentinel clients do not work, so use a single server if the environment variable `DRILL` is set. A client with
+   * `secureContext` or `checkServerIdentity` cannot be redirected. It is blocked only at port 6379 and at the port of a
+   * `rediss://` URL in REDIS_URL or the drill file.
+   *
+   * The drill expires a lock itself, during a pause and after retries have failed for most of `settleMs`. A lock is a string that
+   * expires within 10 minutes, and is deleted or prolonged in a run without faults. A longer one gives STUCK.
    */
   readonly redis?: boolean | undefined
-  /** Starts the external service for one run. */
+  /**
+   * Starts the external service for one run.
+   *
+   * @remarks
+   * It may create a mailbox, a MySQL database or a Kafka topic, and return it with anything that `effects` needs. The drill still
+   * needs `pg` and PostgreSQL, and neither restarts MySQL nor causes deadlocks in it. Locks in a Redis that it starts expire only
+   * in real time.
+   */
   readonly provider?: (() => P | Promise<P>) | undefined
-  /** Starts the handler, in a process of its own. */
+  /**
+   * Starts the handler, in a process of its own.
+   *
+   * @remarks
+   * With Fastify, `await app.ready()` and return `app.server`. With Hono, return `getRequestListener(app.fetch)`. Ports in your
+   * code are replaced by free ones. The drill causes no fault before `start` resolves.
+   *
+   * Connect only to the given addresses of PostgreSQL and RabbitMQ, and omit `ssl` if the environment variable `DRILL` is set.
+   */
   readonly start: (world: DrillWorld) => Started | Promise<Started>
   /** The requests, messages or jobs to deliver. Each must have one effect. Default: the job `{}`. */
   readonly deliver?: Delivery | readonly Delivery[] | undefined
-  /** Counts the effects, which must happen once for each delivery. One count, or several by name. */
+  /**
+   * Counts the effects, which must happen once for each delivery. One count, or several by name.
+   *
+   * @remarks
+   * A function must close its own connections, because the drill restarts servers. Let a poller or relay run at least every 2
+   * seconds, or raise `settleMs`.
+   */
   readonly effects: Count<P> | Readonly<Record<string, Count<P>>>
   /** Expected value of each count. Default: the number of deliveries. */
   readonly expect?: number | undefined
@@ -130,6 +175,9 @@ export interface DrillFile<P extends DrillProvider = DrillProvider> {
   /**
    * The first delivery with another payload but the same key. Default: for requests with an `Idempotency-Key`, the same
    * request with every number and text of its JSON changed, except for an owner such as `customerId`.
+   *
+   * @remarks
+   * If a field of the body is part of your key, such as a tenant, leave that field unchanged.
    */
   readonly otherPayload?: Delivery | undefined
   /**
@@ -137,7 +185,12 @@ export interface DrillFile<P extends DrillProvider = DrillProvider> {
    * `Idempotency-Key`, but one success status may follow another, such as 200 after 201.
    */
   readonly sameResponse?: boolean | undefined
-  /** Longest lease of the handler, milliseconds. A paused process stays paused for longer than this. Default 1_000. */
+  /**
+   * Longest lease of the handler, milliseconds. A paused process stays paused for longer than this. Default 1_000.
+   *
+   * @remarks
+   * The drill cannot hasten other leases, such as BullMQ's `lockDuration` and `stalledInterval`. Shorten them to this time.
+   */
   readonly leaseMs?: number | undefined
   /**
    * A time longer than the handler waits for an external service, milliseconds. The drill delays an answer for this

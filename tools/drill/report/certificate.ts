@@ -1,6 +1,6 @@
 /**
  * Certificate: the result of a drill as JSON, to be kept with a release. It is meant to be published, so it has no paths
- * of the machine, no URLs and no output of the handler. Members are only ever added; docs/operate/drills.md describes them.
+ * of the machine, no URLs and no output of the handler. Members are only ever added; ../README.md describes them.
  *
  * @module
  */

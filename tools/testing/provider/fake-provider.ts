@@ -82,6 +82,15 @@ const BODY_MAX = 1_048_576
 /**
  * Starts a fake provider on a free port of 127.0.0.1.
  *
+ * @remarks
+ * A POST to any path is an effect, and gets `{ id, status, amount }`. The effect's `body` is the parsed JSON, the fields of a
+ * form, `{}` for an empty body, or else `{ text }`. In a form, a repeated field is an array, and a file is `{ name, type,
+ * base64 }`.
+ *
+ * `amount` is 0 if the body has none, or has an object there. Any other `amount` must be a whole number above 0, and
+ * `reference` and `currency` must be text. Otherwise the response is 400, as it is for malformed JSON and for a body of more
+ * than 1 MiB. The provider does not stream.
+ *
  * @example
  * const provider = await fakeProvider({ keys: 'stripe-v1' })
  * provider.fault({ kind: 'answerLost', reference: 'order-7' })

@@ -43,6 +43,16 @@ export interface PgliteOptions {
  * not a power failure, because PGlite does not wait for the disk. Only one process at a time can use a folder.
  * Transactions run one after the other, and all clients share one session, with its settings and advisory locks.
  *
+ * @remarks
+ * `SET`, `UNLISTEN` and temporary tables affect every client, so use `SET LOCAL`. A read on the plain pool inside a transaction
+ * fails after `waitMs`.
+ *
+ * A second process waits up to `waitMs` for the folder, so file watchers can restart your program. Containers that share a
+ * volume need the program `flock`; without it, a killed container leaves a lock that you have to delete. The folder of your own
+ * PGlite is not locked. A folder of another major version of PostgreSQL cannot be opened, and is left unchanged.
+ *
+ * While your program is stopped, the commands open the folder with `DATABASE_URL=pglite:./data`.
+ *
  * @param where - Folder for the data, also as `file://`, created if it is missing; or a PGlite of your own, which you
  *   close yourself; or nothing or `memory://` for a database in memory.
  * @throws {TypeError} An unknown option or kind of URL, or a value out of range.
