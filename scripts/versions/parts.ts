@@ -111,8 +111,8 @@ export const PARTS: Readonly<Record<string, Part>> = {
       'adapters/stores/postgres/job/frozen-step.',
       'admin/resend/history.',
     ],
-    // It needs the option `pipeline` too.
-    except: ['crash/transaction-shared-connections.'],
+    // The first needs the option `pipeline` too, and Prisma 8 needs pg 8.22.
+    except: ['crash/transaction-shared-connections.', 'adapters/stores/postgres/libraries/prisma-8.'],
     isLarge: true,
   },
   'oldest-mongodb': { needs: ['oldestMongoPackages'], runs: OF_MONGODB },

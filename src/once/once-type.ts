@@ -252,9 +252,8 @@ export interface LiveOnce<Tx> {
    * Guards work inside a transaction that you opened yourself: claims, outcomes and messages.
    *
    * @remarks
-   * It takes a client after BEGIN, the transaction object of Prisma 7, Sequelize, Knex, Kysely, Drizzle or postgres.js, the entity
-   * manager of a transaction of TypeORM or MikroORM, or TypeORM's query runner after `startTransaction()`. It refuses a transaction
-   * of Prisma 8.
+   * It takes a client after BEGIN, the transaction object of Prisma, Sequelize, Knex, Kysely, Drizzle or postgres.js, the entity
+   * manager of a transaction of TypeORM or MikroORM, or TypeORM's query runner after `startTransaction()`.
    *
    * Calls on a transaction that has ended fail with NOT_A_TRANSACTION. Drizzle has one gap: if you first pass its `tx` after the
    * end, and the connection is in another transaction by then, that goes unnoticed. If you roll back to a savepoint while

@@ -6,8 +6,9 @@
 
 /** An open transaction of Prisma, TypeORM, Sequelize, Knex, Kysely, Drizzle, MikroORM or postgres.js, for the PostgreSQL store; or a session of MongoDB. */
 export type LibraryTransaction =
-  // Prisma
+  // Prisma 7, Prisma 8
   | { readonly $queryRawUnsafe: unknown }
+  | { readonly invalidated: boolean; readonly orm: unknown }
   // TypeORM: an entity manager, a query runner
   | { readonly withRepository: unknown }
   | { readonly isTransactionActive: boolean }

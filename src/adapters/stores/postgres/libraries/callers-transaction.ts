@@ -14,7 +14,14 @@ import { sqlState } from '../connection/classify.ts'
 import type { PgClient } from '../connection/driver-types.ts'
 import { notOpen } from './no-transaction-error.ts'
 import { isPrisma } from './prisma.ts'
-import { type KyselyTransaction, type PrismaTransaction, throughKysely, throughPrisma } from './raw-queries.ts'
+import {
+  type KyselyTransaction,
+  type Prisma8Transaction,
+  type PrismaTransaction,
+  throughKysely,
+  throughPrisma,
+  throughPrisma8,
+} from './raw-queries.ts'
 
 type Queries = Pick<PgClient, 'query'>
 
@@ -22,15 +29,6 @@ interface Held {
   readonly library: Parameters<typeof notOpen>[0]
   isOpen(): boolean
   client(): unknown
-}
-
-/** Its own `query` takes only plans of Prisma, and the error for our statement would look like a lost connection. */
-const OF_PRISMA_8: Queries = {
-  async query() {
-    throw new OnceError('NOT_A_TRANSACTION', 'A transaction of Prisma 8 is not supported here', {
-      hint: 'Pass the guarded pool to Prisma, as in postgres({ contract, pg: pool }), and use once.transaction instead of db.transaction.',
-    })
-  },
 }
 
 /**
@@ -41,7 +39,7 @@ const OF_PRISMA_8: Queries = {
 export function libraryClient(tx: unknown, schema: string): Queries | undefined {
   if (hasMethod(tx, 'escapeIdentifier')) return undefined
   if (isPrisma(tx)) return throughPrisma(tx as PrismaTransaction, schema)
-  if (hasMethod(tx, 'toSql') && memberOf(tx, 'orm') !== undefined) return OF_PRISMA_8
+  if (hasMethod(tx, 'toSql') && memberOf(tx, 'orm') !== undefined) return throughPrisma8(tx as Prisma8Transaction)
   if (hasMethod(tx, 'withoutPlugins')) return throughKysely(tx as KyselyTransaction)
   const ofMikroOrm = called(tx, 'getTransactionContext')
   if (hasMethod(ofMikroOrm, 'withoutPlugins')) return throughKysely(ofMikroOrm as KyselyTransaction, 'MikroORM')

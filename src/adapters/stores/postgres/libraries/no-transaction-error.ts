@@ -13,6 +13,7 @@ const BEGINS = {
   MikroORM: 'em.transactional',
   'postgres.js': 'sql.begin',
   Prisma: 'prisma.$transaction',
+  'Prisma 8': 'db.transaction',
   Sequelize: 'sequelize.transaction',
   TypeORM: 'dataSource.transaction',
 }

@@ -21,6 +21,20 @@ export interface PrismaTransaction {
   $executeRawUnsafe(text: string, ...values: unknown[]): Promise<number>
 }
 
+export interface Prisma8Transaction {
+  /** Prisma's client has the other members too, but not this one. */
+  readonly invalidated?: boolean
+  readonly raw: {
+    sql(texts: readonly string[]): { returnsRow(columns: object): PlanBuilder; affectedCount(): PlanBuilder }
+  }
+  query(plan: object): PromiseLike<Rows>
+  execute(plan: object): Promise<{ readonly affectedRows: number }>
+}
+
+interface PlanBuilder {
+  build(): object
+}
+
 export interface KyselyTransaction extends HasExecutor {
   readonly isTransaction: boolean
   readonly isCommitted?: boolean
@@ -43,6 +57,25 @@ export function throughPrisma(tx: PrismaTransaction, schema: string): Pick<PgCli
         if (memberOf(error, 'code') === PRISMA_CLOSED) throw notOpen('Prisma', error)
         const found = serverErrorIn(error)
         throw found instanceof Error ? Object.assign(found, { schema }) : error
+      }
+    },
+  }
+}
+
+export function throughPrisma8(tx: Prisma8Transaction): Pick<PgClient, 'query'> {
+  return {
+    async query(statement) {
+      if (tx.invalidated !== false) throw notOpen('Prisma 8')
+      const { text, values, hasRows } = asText(statement)
+      const raw = tx.raw.sql([text])
+      // Prisma's template can bind neither null nor one value twice. A plan that has its own `sql` is sent as it is.
+      const planOf = (builder: PlanBuilder) => ({ ...builder.build(), sql: text, params: values })
+      try {
+        if (hasRows) return resultOf(await tx.query(planOf(raw.returnsRow({ json: 'pg/text@1' }))))
+        return resultOf((await tx.execute(planOf(raw.affectedCount()))).affectedRows)
+      } catch (error) {
+        if (String(memberOf(error, 'code')).startsWith('RUNTIME.TRANSACTION_')) throw notOpen('Prisma 8', error)
+        throw serverErrorIn(error) ?? error
       }
     },
   }

@@ -21,7 +21,7 @@ async function messages(): Promise<unknown[]> {
   return rows.map((row) => row.ordering_key)
 }
 
-export function inTransactionCases(library: Library, name: Name): void {
+export function inTransactionCases(library: Library, name: Name | 'Prisma 8'): void {
   const claim = (operation: Operation) => library.transaction((tx) => once.in(tx).claim(operation))
 
   test.each(['alone', 'in a work'])('outcome, messages and job share the fate of its transaction %s', async (where) => {

@@ -1,4 +1,4 @@
-/** Prisma sends calls of concurrent requests together. */
+/** Prisma 7 sends calls of concurrent requests together. */
 import pg from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
 import { guardedPool, joinPool, postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
@@ -60,16 +60,6 @@ export function prismaCases(): void {
     expect(() => joinPool(unjoined(observer), pool)).toThrow('new PrismaPg(pool)')
     expect(() => joinPool(unjoined({ connectionString: url }), pool)).toThrow('new PrismaPg(pool)')
     expect(() => joinPool({ $queryRawUnsafe() {} }, pool)).toThrow('version of Prisma')
-  })
-
-  test('of version 8 is named as unsupported in once.in, and is told that it needs no joinPool', async () => {
-    // These members of @prisma/orm-postgres 8.0.1 are on its client and on its transactions.
-    const tx = { orm: {}, toSql() {}, query: async (plan: { ast: { kind: string } }) => plan.ast.kind }
-    const refusal = { code: 'NOT_A_TRANSACTION', message: expect.stringContaining('Prisma 8 is not supported') }
-    const kind = once.define('of-prisma-8', { handler() {} })
-    await expect(kind.startIn(tx as never, newOperation())).rejects.toMatchObject(refusal)
-    await expect(once.in(tx as never).outbox.add({ topic: 'a', payload: null })).rejects.toMatchObject(refusal)
-    expect(() => joinPool(tx, pool)).toThrow('Prisma 8 take the guarded pool itself')
   })
 
   test('uses a pool that is not an instance of its own pg.Pool', async () => {

@@ -2,6 +2,7 @@
 import type { MikroORM } from '@mikro-orm/postgresql'
 import { PrismaPg } from '@prisma/adapter-pg'
 import type { getPrismaClient, ITXClientDenyList } from '@prisma/client/runtime/client'
+import type { PostgresTransactionContext } from '@prisma/orm-postgres/runtime'
 import { drizzle } from 'drizzle-orm/node-postgres'
 import { createOnce } from 'effectively-once'
 import { guardedPool, joinPool, postgres } from 'effectively-once/postgres'
@@ -18,6 +19,7 @@ declare const sequelize: Sequelize
 declare const dataSource: DataSource
 declare const orm: MikroORM
 declare const prismaTx: Omit<InstanceType<ReturnType<typeof getPrismaClient>>, ITXClientDenyList>
+declare const prisma8Tx: PostgresTransactionContext<never>
 
 const pool = guardedPool(plain)
 const once = createOnce({ store: postgres(pool) })
@@ -27,6 +29,8 @@ const job = { scope: 'shop', key: 'k', payload: null }
 await new PrismaPg(pool).connect()
 once.in(prismaTx)
 await kind.startIn(prismaTx, job)
+once.in(prisma8Tx)
+await kind.startIn(prisma8Tx, job)
 once.in(dataSource.createQueryRunner())
 await drizzle(pool).transaction(async (tx) => [once.in(tx), await kind.startIn(tx, job)])
 await kysely.transaction().execute(async (tx) => [once.in(tx), await kind.startIn(tx, job)])

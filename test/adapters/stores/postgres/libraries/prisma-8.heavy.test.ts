@@ -1,0 +1,23 @@
+/** Prisma 8 has a file of its own, because it needs a newer pg than the oldest one of `npm run test:versions`. */
+import { afterAll, describe, expect, test } from 'vitest'
+import { joinPool } from '../../../../../src/adapters/stores/postgres/index.ts'
+import { inTransactionCases } from './in-transaction.cases.ts'
+import { lateCases } from './late.cases.ts'
+import type { Library } from './library.ts'
+import { onPoolCases } from './on-pool.cases.ts'
+import { pool } from './stage.ts'
+
+const file = './prisma-8.mjs'
+const { openPrisma8 } = (await import(file)) as { openPrisma8(this: void, on: typeof pool): Library }
+
+describe('Prisma 8', () => {
+  const library = openPrisma8(pool)
+  afterAll(() => library.close?.())
+  onPoolCases(library)
+  lateCases(library)
+  inTransactionCases(library, 'Prisma 8')
+
+  test('joinPool says that it is not needed', () => {
+    expect(() => joinPool(library.db, pool)).toThrow('Prisma 8 take the guarded pool itself')
+  })
+})
