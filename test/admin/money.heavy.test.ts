@@ -40,7 +40,7 @@ describe.each([...searchedStores(sharedMongo), ['memory', memoryHarness] as [str
         return identify('acme', key).id
       }
       const summaries = async (id: string) => (await once.admin.money([id])).map(({ summary }) => summary)
-      return { once, admin: once.admin, run, summaries }
+      return { opened, once, admin: once.admin, run, summaries }
     }
 
     test.for(MODES)('search and timeline name the second charge, and no other tenant: %s', async ([, keys]) => {
@@ -102,6 +102,18 @@ describe.each([...searchedStores(sharedMongo), ['memory', memoryHarness] as [str
 
     // That store compares no statements, and cannot list the kinds of its jobs.
     if (name === 'memory') return
+
+    test('the accounting for an expired call does not count for a new one with the same key', async () => {
+      const { opened, once, admin, summaries } = await open()
+      const order = { scope: 'acme', key: 'order-7f3a', payload: null }
+      const { id } = identify(order.scope, order.key)
+      await once.run(order, (op) => call(op, 'charge', {}))
+      await admin.accountForRows({ id, effect: 'charge', rows: 2 }, ANN)
+      await opened.advance(400 * 86_400_000)
+      await admin.purge()
+      await once.run(order, (op) => call(op, 'charge', {}))
+      expect(await summaries(id)).toEqual(['order-1 was charged once: 12.50 EUR. No refund was found.'])
+    })
 
     test("a statement's second row counts until its accounting is undone", async () => {
       const { once, admin, summaries } = await open()

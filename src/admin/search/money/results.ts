@@ -12,7 +12,7 @@ import type { StoredFacts } from '../../../domain/payment/facts.ts'
 import { paymentStateOf } from '../../../domain/payment/state.ts'
 import { endedWithoutAnswer, isInDoubt, isRefusedResult } from '../../../domain/stored/call-doubt.ts'
 import { providerIdIn } from '../../../domain/stored/call-hashes.ts'
-import { audit } from '../../audit/audit.ts'
+import { type AuditedAct, audit } from '../../audit/audit.ts'
 import { decimalOf } from '../../minor-unit-conversion.ts'
 import type { MoneyCall } from '../../order-money.ts'
 import type { CallSearch } from '../calls.ts'
@@ -33,7 +33,7 @@ export async function resultsOf(
   const readListed = () => perform(jobs, query, ({ listed }) => ({ answer: listed }), { dryRun: true })
   const steps = await ifAllowed(search.unsearched, 'the results of calls', () => jobs.steps(id, { mayBeStale: true }))
   const listed = await ifAllowed(search.unsearched, 'unaccounted calls', readListed)
-  const accepted = await ifAllowed(search.unsearched, 'accepted differences', () => acceptedRows(store, id))
+  const accepted = await ifAllowed(search.unsearched, 'accepted differences', () => accountings(store, id))
   const byName = new Map(steps?.map((step) => [step.name, step]))
   // An entry in doubt that a person has closed may have been denied.
   const extras = (typeof listed === 'object' ? listed : []).filter(
@@ -57,18 +57,22 @@ export async function resultsOf(
         ({ effect, providerKey }) => effect === call.effect && providerKey === call.providerKey,
       )
       const known = isCorrected && recorded.result !== 'applied' ? more : [recorded, ...more]
-      const further = (accepted?.get(call.effect) ?? 0) - known.filter(({ result }) => result !== 'none').length
+      const further = rowsFor(call, accepted) - known.filter(({ result }) => result !== 'none').length
       const row: Result = { ...recorded, providerId: undefined, result: 'applied', extra: 'accounted' }
       return [call, [...known, ...Array.from({ length: Math.max(0, further) }, () => row)]]
     }),
   )
 }
 
-/** By effect, how many rows of a provider's statement a person has accepted for the call. */
-async function acceptedRows(store: Store<unknown>, id: string): Promise<Map<string, number | undefined>> {
-  if ((await store.inspector?.())?.auditLog === undefined) return new Map()
-  const acts = await audit(store, { act: 'effect.accountRows', subject: id })
-  return new Map(acts.toReversed().map(({ subject, rows }) => [subject.slice(id.length + 1), rows]))
+/** Newest first, with their undos. */
+async function accountings(store: Store<unknown>, id: string): Promise<readonly AuditedAct[]> {
+  if ((await store.inspector?.())?.auditLog === undefined) return []
+  return await audit(store, { act: 'effect.accountRows', subject: id })
+}
+
+/** How many rows of a provider's statement a person has accepted for the call. The audit outlives an earlier use of the same key. */
+function rowsFor({ operation, effect, atMs }: Call, acts: readonly AuditedAct[] = []): number {
+  return acts.find((act) => act.subject === `${operation}/${effect}` && act.atMs >= Math.floor(atMs))?.rows ?? 0
 }
 
 function recordedOf(search: CallSearch, call: Call, step: StepRecord | undefined): Result {
