@@ -22,6 +22,7 @@ export const README_RESULTS: readonly { name: string; route: string; cpuLimit: n
   { name: 'readme-job-vs-table-and-graphile', route: 'route-job', cpuLimit: 0.9 },
 ]
 const CALLERS = 32
+const FIRST_ORDERS = 1_000
 const SLICE_MS = 500
 const READY_MS = 60_000
 
@@ -44,8 +45,11 @@ export async function compareReadme(database: BenchDatabase, options: CompareOpt
     const results: Result[] = []
     for (const { name, route, cpuLimit } of README_RESULTS.filter((one) => options.wanted(one.name))) {
       await admin.query('truncate orders')
-      await database.settle()
       const [own, other] = [new Caller(agent, ours, route), new Caller(agent, theirs, route)]
+      // With the statistics of an empty table, each `add_job` would read all of Graphile Worker's jobs.
+      for (let order = 0; order < FIRST_ORDERS; order++) await Promise.all([own.run(), other.run()])
+      await admin.query('analyze')
+      await database.settle()
       const slices = { callers: CALLERS, pairs: options.pairs, sliceMs: SLICE_MS, warmUp: options.items }
       const figures = await paired({
         candidate: own.run,
