@@ -4,7 +4,7 @@ import { sharedMongo } from '../../../support/mongodb.ts'
 import { codeOf, PREVIOUS } from '../../../support/released-code.ts'
 import { JOB, model, OutputScene, outputCases } from './output.cases.ts'
 
-describe.skipIf(sharedMongo === undefined)('with MongoDB', () =>
+describe.skipIf(sharedMongo === undefined)('on MongoDB', () =>
   outputCases(async () => await (await onMongo(sharedMongo))()),
 )
 
