@@ -5,7 +5,7 @@
 openapi: "3.1.0"
 info:
   title: "effectively-once"
-  version: "0.6.0"
+  version: "0.7.0"
 paths: {}
 components:
   parameters:

@@ -1,6 +1,6 @@
 /**
  * Checks that every relative link and anchor in the tracked Markdown files leads somewhere, and that pages of the package
- * lead to files of the package.
+ * lead to files of the package. The same for each page that a message, an alert or a comment names by its path.
  */
 import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync, statSync } from 'node:fs'
@@ -34,6 +34,20 @@ for (const path of files) {
     }
   }
 }
+for (const mention of mentionsOfPages()) {
+  const [, where = '', page = '', anchor] = /^(.+?:\d+):([^#]+)(?:#(.+))?$/.exec(mention) ?? []
+  if (!existsSync(page)) problems.push(`${where}: ${page} does not exist`)
+  else if (anchor !== undefined && !anchorsOf(readFileSync(page, 'utf8')).has(anchor))
+    problems.push(`${where}: ${page}#${anchor} has no such heading`)
+}
 for (const problem of problems) console.error(problem)
 if (problems.length > 0) process.exitCode = 1
 else console.log(`the links of ${files.length} documents lead somewhere`)
+
+/** As `FILE:LINE:docs/PAGE.md#ANCHOR`. */
+function mentionsOfPages(): string[] {
+  const places = ['src', 'tools', 'console', 'examples', 'bench', 'docs/**.yml', 'docs/**.yaml', 'docs/**.json']
+  const pattern = String.raw`(?<![\w/])docs/[\w/-]+\.md(#[\w-]+)?`
+  const found = execFileSync('git', ['grep', '--untracked', '-onP', pattern, '--', ...places], { encoding: 'utf8' })
+  return found.trimEnd().split('\n')
+}

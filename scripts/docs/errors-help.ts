@@ -90,7 +90,7 @@ key stays in use until its retention ends, whatever the payload of the retry is.
 **Cause.** The record was written by a process whose \`secrets\` or \`encryption\` has a key that this process does not have:
 
 - During a deploy that introduces or rotates a key, the old processes do not have it yet.
-- A process of 0.6.0 has met the record of a later release.
+- A process with an old version of the package has met the record of a newer one.
 - A key was removed while records that were written with it are still stored.
 
 **What to do.** During a deploy, do nothing: callers retry and reach a process that has the key. Otherwise add the removed key to

@@ -19,7 +19,8 @@ const browser = await startChromium(folder)
 try {
   const page = await browser.open(demo.url)
   let bytes = 0
-  const save = async (name: string, shown: string, height: number, width = 1_200) => {
+  const save = async (name: string, shown: string, height: number) => {
+    const width = 1_200
     await page.setViewportSize({ width, height })
     await page.getByText(shown).first().waitFor()
     await page.mouse.move(0, 0)
@@ -54,8 +55,6 @@ try {
   demo.startWorker()
   await page.waitForTimeout(CHART_MS)
   await save('system', 'Rates', 816)
-  await follow(demo.unknownProviderKey)
-  await save('phone', 'What happened', 790, 390)
   if (bytes > BYTES_MAX) throw new Error(`the pictures have ${bytes} bytes, limit ${BYTES_MAX}`)
   console.log(`pictures of the console in docs/images, ${bytes} bytes`)
 } finally {

@@ -10,7 +10,7 @@ export const processTerm = (term: string): string | null => {
   if (/^(an?|and|are|be|can|do|does|for|how|i|if|in|is|it|my|of|on|or|should|the|to|what|when|why|with)$/.test(word))
     return null
   const wordsOfTheManual = new Map(
-    Object.entries({ dlq: 'quarantine', gdpr: 'erase', overhead: 'cost', performance: 'benchmark', ttl: 'retention' }),
+    Object.entries({ dlq: 'quarantine', gdpr: 'erase', overhead: 'cost', benchmark: 'performance', ttl: 'retention' }),
   )
   return (wordsOfTheManual.get(word) ?? word)
     .replace(/^expir(y|ation)$/, 'expire')
@@ -23,7 +23,7 @@ export const processTerm = (term: string): string | null => {
 export const boostDocument = (id: string): number => {
   if (id.startsWith('/api/')) return 0.2
   // These pages mention every topic, but do not explain how to use it.
-  if (/CHANGELOG|upgrading|drill-findings/.test(id)) return 0.5
+  if (/CHANGELOG|drill-findings/.test(id)) return 0.5
   if (id.startsWith('/#') || id.startsWith('/docs/start/')) return 1.2
   return id.startsWith('/docs/reference/') ? 0.8 : 1
 }

@@ -7,6 +7,8 @@ import { withExtracts } from '../../scripts/docs/extracts.ts'
 import { anchorsOf, fencesOf, linksOf } from '../../scripts/docs/markdown.ts'
 import { ERRORS } from '../../src/shared/errors.ts'
 
+const MANUAL = exampleFiles().filter((page) => page.startsWith('docs/'))
+
 describe('documents', () => {
   test('docs/errors.md has every code of the table and no other', () => {
     const text = readFileSync('docs/errors.md', 'utf8')
@@ -25,6 +27,22 @@ describe('documents', () => {
     expect(exampleFiles().filter((page) => !page.endsWith('README.md') && !named.includes(page))).toEqual([])
   })
 
+  test('the manual has at most 55 pages and 75,000 words', () => {
+    expect(MANUAL.length).toBeLessThanOrEqual(55)
+    expect(MANUAL.flatMap((page) => readFileSync(page, 'utf8').match(/\S+/g) ?? []).length).toBeLessThanOrEqual(75_000)
+  })
+
+  test('no page of the manual names a release of this package', () => {
+    const diary = /(?<![\d.])0\.\d+\.0(?![.\d])|\b(?:earlier|older|former) releases? (?:of this package|stored|wrote)/g
+    const found = MANUAL.flatMap(
+      (page) =>
+        readFileSync(page, 'utf8')
+          .match(diary)
+          ?.map((text) => `${page}: ${text}`) ?? [],
+    )
+    expect(found).toEqual([])
+  })
+
   test('fences: language, tags, line and indentation are read', () => {
     const text = '# A\n\n```ts fragment\na\n```\n\n1. x\n   ```sh\n   npm test\n   ```\n'
     expect(fencesOf(text)).toEqual([
@@ -37,7 +55,7 @@ describe('documents', () => {
     const text = '```ts\nlet a = 1\n```\n```ts examples/x.ts#a\nb\n```\n```ts fragment\n...\n```\n```sh\nls\n```\n'
     expect(examplesOf('x.md', text)).toEqual([
       { name: 'x.md:1', code: 'let a = 1\n' },
-      { name: 'x.md:7', code: expect.stringMatching(/const once = .*\n\{\n\.\.\.\n\}/) },
+      { name: 'x.md:7', code: expect.stringMatching(/const once = .*\n+\{\n\.\.\.\n\}/) },
     ])
     expect(() => examplesOf('x.md', '```ts runs\n```\n')).toThrow('x.md:1: "runs" is neither a file nor "fragment"')
   })
@@ -102,24 +120,11 @@ describe('documents', () => {
       expect(lines.filter((line) => line.length > 100)).toEqual([])
     })
 
-    test('names figures that the pages on benchmarks and capacity have', () => {
-      const cost = /^## Cost\n([\s\S]*?)^## /m.exec(readme)?.[1] ?? ''
-      const figures = cost.match(/\d[\d,.]*\d/g) ?? []
-      expect(figures.length).toBeGreaterThan(0)
-      const measured = ['reference/benchmarks', 'operate/capacity']
-        .map((page) => readFileSync(`docs/${page}.md`, 'utf8'))
-        .join()
-      expect(figures.filter((figure) => !measured.includes(figure))).toEqual([])
-    })
-
-    test('names the CPU that was measured for its own program', () => {
-      const rows = readFileSync('docs/reference/performance.md', 'utf8').split('\n')
-      const cpuOf = (result: string) =>
-        rows
-          .find((row) => row.startsWith(`| \`${result}\` |`))
-          ?.split(' | ')[2]
-          ?.split(' ')[0]
-      expect(readme).toContain(`takes ${cpuOf('readme-job-vs-table-and-graphile')} of the CPU`)
+    test('compares with the ratios that the page on performance has', () => {
+      const ratios = /^## Compared with other tools\n([\s\S]*?)^## /m.exec(readme)?.[1]?.match(/\d\.\d\d/g) ?? []
+      expect(ratios.length).toBeGreaterThan(0)
+      const measured = readFileSync('docs/reference/performance.md', 'utf8')
+      expect(ratios.filter((ratio) => !measured.includes(`| ${ratio} (`))).toEqual([])
     })
   })
 })

@@ -1,4 +1,4 @@
-/** The steps of docs/operate/deploy.md, with a process of the last release and one of today's code on one database and queue. */
+/** The steps of CHANGELOG.md, with a process of the last release and one of today's code on one database and queue. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'

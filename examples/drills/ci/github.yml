@@ -6,7 +6,7 @@ on:
   pull_request:
   push:
     branches: [main]
-    tags: ['v*']
+    tags: ["v*"]
 permissions:
   contents: read
 jobs:

@@ -19,11 +19,11 @@ release:
   stage: deploy
   image:
     name: gitlab/glab
-    entrypoint: ['']
+    entrypoint: [""]
   needs: [drill]
   rules:
     - if: $CI_COMMIT_TAG
   variables:
-    GLAB_ENABLE_CI_AUTOLOGIN: 'true'
+    GLAB_ENABLE_CI_AUTOLOGIN: "true"
   script:
     - glab release create "$CI_COMMIT_TAG" drill-reports/*.json --use-package-registry

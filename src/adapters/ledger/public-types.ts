@@ -69,11 +69,8 @@ export interface LedgerInTransaction {
   entry(id: string): Promise<LedgerEntry | undefined>
   /**
    * Locks accounts until this transaction ends, so that their balances do not change between reading and posting. Other
-   * transactions that call `hold` for the same accounts wait. Works in READ COMMITTED only; on higher levels the
-   * balance may be out of date.
-   *
-   * @remarks
-   * Under REPEATABLE READ it throws. SERIALIZABLE is safe only if all transactions that post use it.
+   * transactions that call `hold` for the same accounts wait. Use it in READ COMMITTED. Under REPEATABLE READ it throws, and
+   * SERIALIZABLE is safe only if all transactions that post use it.
    *
    * @throws {OnceError} `TOO_BUSY`: an account was not free within 10 s (or your `lock_timeout`).
    */
