@@ -22,7 +22,7 @@ export interface MoneyCall {
   readonly providerId?: string | undefined
   /** Of a refund: the `providerId` of its payment, if its job or its reference tells that. */
   readonly paymentId?: string | undefined
-  /** `open`: the provider has answered with a payment that was not paid yet. `none`: it has moved no money. */
+  /** `open`: it has opened a payment, and no signal or refund shows that this was paid. `none`: it has moved no money. */
   readonly result: 'applied' | 'open' | 'in-doubt' | 'none'
   /** Set if it is not the recorded result of its step: a proof or a statement has shown it. */
   readonly extra?: 'listed' | 'accounted' | undefined
@@ -59,8 +59,14 @@ export function isRefund({ direction }: Pick<MoneyCall, 'direction'>): boolean {
 
 export function orderMoney(
   order: Pick<OrderMoney, 'reference' | 'tenant' | 'operations' | 'paymentJobs'>,
-  given: readonly Unjudged[],
+  recorded: readonly Unjudged[],
 ): OrderMoney {
+  // A payment that came too late for its job is known only by its refund.
+  const refunded = refundedIn(recorded)
+  const given = recorded.map(
+    (call): Unjudged =>
+      call.result === 'open' && refunded.has(call.providerId ?? '') ? { ...call, result: 'applied' } : call,
+  )
   const paid = Map.groupBy(
     given.filter((call) => !isRefund(call) && call.result === 'applied'),
     ({ effect, direction }) => `${direction === 'out'} ${effect}`,
@@ -97,7 +103,7 @@ function summaryOf({ reference, paymentJobs, calls }: Pick<OrderMoney, 'referenc
   const [charges, payouts] = [false, true].map((isOut) => payments.filter((one) => (one.direction === 'out') === isOut))
   const refunds = calls.filter(isRefund)
   const paid = having(payments, 'applied').length
-  const refunded = new Set(having(refunds, 'applied').flatMap(({ paymentId }) => paymentId ?? []))
+  const refunded = refundedIn(calls)
   const waiting = paymentJobs.filter(
     ({ id, state }) =>
       state !== 'succeeded' && state !== 'rejected' && !refunds.some(({ operation }) => operation === id),
@@ -107,7 +113,7 @@ function summaryOf({ reference, paymentJobs, calls }: Pick<OrderMoney, 'referenc
     paymentText(name, 'charged', charges ?? []),
     paymentText(name, 'paid out', payouts ?? []),
     counted(having(payments, 'in-doubt'), 'payment', 'may have taken effect'),
-    counted(having(payments, 'open'), 'payment', 'had not been paid when the provider answered'),
+    counted(having(payments, 'open'), 'payment', 'was opened, but is not known to be paid'),
     counted(having(refunds, 'applied'), 'refund', 'took effect'),
     paid > 1 && refunded.size > 0 && `Money went back for ${[...refunded].join(', ')}.`,
     counted(having(refunds, 'in-doubt', 'open'), 'refund', 'may have taken effect'),
@@ -119,6 +125,11 @@ function summaryOf({ reference, paymentJobs, calls }: Pick<OrderMoney, 'referenc
   ]
     .filter(Boolean)
     .join(' ')
+}
+
+/** The providers' ids of the payments that have a refund. */
+function refundedIn(calls: readonly Unjudged[]): Set<string> {
+  return new Set(calls.flatMap(({ result, paymentId }) => (result === 'applied' ? (paymentId ?? []) : [])))
 }
 
 function paymentText(name: string, verb: string, payments: readonly MoneyCall[]): string {

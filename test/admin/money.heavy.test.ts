@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Store } from '../../src/contracts/store/store.ts'
 import { identify } from '../../src/domain/operation/identity.ts'
-import { type CallFacts, createOnce, type EncryptionKeys, found, type LiveOp } from '../../src/index.ts'
+import { type CallFacts, createOnce, type EncryptionKeys, found, type LiveOp, rejected } from '../../src/index.ts'
 import type { StoreHarness } from '../../tools/conformance/store/harness.ts'
 import { actReads } from '../../tools/console/acts/index.ts'
 import { FOR_VIEWERS } from '../../tools/console/for-viewers.ts'
@@ -71,7 +71,7 @@ describe.each([...searchedStores(sharedMongo), ['memory', memoryHarness] as [str
       const id = await run((op) => call(op, 'charge', {}))
       for (const amount of [100, 100]) await run((op) => call(op, 'refund', { amount, direction: 'refund' }))
       expect(await summaries(id)).toEqual([
-        'order-1 was charged in 2 parts: 2.00 EUR and 12.50 EUR. One payment had not been paid when the provider answered: 12.50 EUR. 2 refunds took effect: 1.00 EUR and 1.00 EUR.',
+        'order-1 was charged in 2 parts: 2.00 EUR and 12.50 EUR. One payment was opened, but is not known to be paid: 12.50 EUR. 2 refunds took effect: 1.00 EUR and 1.00 EUR.',
       ])
       expect((await admin.find('order-1')).hits.flatMap(({ calls = [] }) => calls).some((one) => one.isRepeated)).toBe(
         false,
@@ -122,6 +122,71 @@ describe.each([...searchedStores(sharedMongo), ['memory', memoryHarness] as [str
       expect(await summaries(id)).toEqual([expect.stringMatching(/^order-1 was charged twice.*has accounted/)])
       await admin.accountForRows({ id, effect: 'charge', rows: null }, ANN)
       expect(await summaries(id)).toEqual(['order-1 was charged once: 12.50 EUR. No refund was found.'])
+    })
+
+    const CHECKOUTS = MODES.flatMap((mode) =>
+      (['at-least-once', 'keyed'] as const).map((one) => [one, ...mode] as const),
+    )
+
+    test.for(CHECKOUTS)(
+      'an opened payment counts only after its signal or its refund: %s, %s',
+      async ([delivery, , keys]) => {
+        const { opened, once, admin, summaries } = await open(keys)
+        const refund = once.defineRefund('payment.refund', {
+          async handler(op, { id }) {
+            await op.effect('look', { request: id, delivery: 'at-least-once', call: () => null })
+            if (id === 'pi_late') await call(op, 'refund', { reference: id, direction: 'refund' })
+          },
+        })
+        const checkout = once.define('checkout', {
+          key: ({ payment }: { order: string; payment: string }) => `cart-${payment}`,
+          whenUnused: { paid: refund },
+          async handler(op, { order, payment }) {
+            const facts = { amount: 1250, currency: 'EUR', reference: order, direction: 'in' } as const
+            await op.effect('open', { request: null, delivery, facts, call: () => ({ id: payment }), undo: refund })
+            const paid = await op.waitFor('paid', { timeoutMs: 60_000 })
+            return paid.timedOut ? rejected('UNPAID') : null
+          },
+        })
+        const work = async () => {
+          const worker = once.worker({ kinds: [checkout, refund] })
+          await worker.start()
+          await worker.drain()
+          await worker.stop()
+        }
+        const summaryOf = (payment: string) => summaries(identify('checkout', `cart-${payment}`).id)
+        await checkout.add({ order: 'order-1', payment: 'pi_abandoned' })
+        await checkout.add({ order: 'order-1', payment: 'pi_paid' })
+        await checkout.add({ order: 'order-2', payment: 'pi_late' })
+        await work()
+        const OPEN = 'One payment was opened, but is not known to be paid: 12.50 EUR.'
+        expect(await summaryOf('pi_late')).toEqual([`order-2 may have been charged. ${OPEN}`])
+
+        await checkout.deliver('cart-pi_paid', 'paid', 'pi_paid')
+        await opened.advance(120_000)
+        await work()
+        await work()
+        expect(await summaryOf('pi_paid')).toEqual([
+          `order-1 was charged once: 12.50 EUR. ${OPEN} No refund was found.`,
+        ])
+        expect(await summaryOf('pi_late')).toEqual([
+          'order-2 was charged once: 12.50 EUR. One refund took effect: 12.50 EUR.',
+        ])
+        expect(await admin.unaccounted()).toEqual([])
+      },
+    )
+
+    test('the entry of a listed payment names the refund that its handler has added', async () => {
+      const { once, admin } = await open()
+      const refund = once.defineRefund('charge.refund', {
+        handler: (op, { id }) => call(op, 'refund', { reference: id, direction: 'refund' }),
+      })
+      const order = { scope: 'acme', key: 'order-7f3a', payload: null }
+      await once.run(order, (op) => call(op, 'charge', {}, { id: 'ch_1' }).then(() => rejected('SOLD_OUT')))
+      const orders = async () => (await stateReads().unaccounted(admin, {})).map((entry) => entry.order)
+      expect(await orders()).toEqual(['order-7f3a, order-1, 12.50 EUR'])
+      await refund.run(refund.job({ id: 'ch_1' }))
+      expect(await orders()).toEqual(['order-7f3a, order-1, 12.50 EUR, has a refund in another job'])
     })
 
     test.for(MODES)('a later refund job is on the timeline of its payment: %s', async ([, keys]) => {

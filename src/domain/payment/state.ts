@@ -21,12 +21,16 @@ export interface PaymentState {
 
 const PAYMENT_OBJECTS = Object.values(providers).flatMap(({ paymentObject }) => paymentObject ?? [])
 
+export function paymentObjectOf(id: string): PaymentObject | undefined {
+  return PAYMENT_OBJECTS.find(({ idPrefix }) => id.startsWith(idPrefix))
+}
+
 /** Undefined if no profile describes the result as a payment. */
 export function paymentStateOf(result: unknown): PaymentState | undefined {
   if (typeof result !== 'object' || result === null) return undefined
   const { id, status } = result as Record<string, unknown>
   if (typeof id !== 'string' || typeof status !== 'string') return undefined
-  const object = PAYMENT_OBJECTS.find(({ idPrefix }) => id.startsWith(idPrefix))
+  const object = paymentObjectOf(id)
   if (object === undefined) return undefined
   const isUnpaid = status !== object.paidStatus && status !== object.heldStatus
   return { id, status, isOpen: object.openStatuses.includes(status), isUnpaid, object }

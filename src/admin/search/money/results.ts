@@ -9,7 +9,6 @@ import { LOOKS_PROVEN, type StepRecord } from '../../../contracts/store/job/job-
 import type { Store } from '../../../contracts/store/store.ts'
 import { perform } from '../../../domain/act/perform.ts'
 import type { StoredFacts } from '../../../domain/payment/facts.ts'
-import { paymentStateOf } from '../../../domain/payment/state.ts'
 import { endedWithoutAnswer, isInDoubt, isRefusedResult } from '../../../domain/stored/call-doubt.ts'
 import { providerIdIn } from '../../../domain/stored/call-hashes.ts'
 import { type AuditedAct, audit } from '../../audit/audit.ts'
@@ -17,6 +16,7 @@ import { decimalOf } from '../../minor-unit-conversion.ts'
 import type { MoneyCall } from '../../order-money.ts'
 import type { CallSearch } from '../calls.ts'
 import { ifAllowed } from '../shared-state.ts'
+import { isOpenPayment } from './open-payment.ts'
 
 export type Call = CallRow & StoredFacts
 export type Result = Omit<MoneyCall, 'isRepeated'>
@@ -41,7 +41,7 @@ export async function resultsOf(
   )
   return new Map(
     calls.map((call) => {
-      const recorded = recordedOf(search, call, byName.get(call.effect))
+      const recorded = recordedOf(search, call, byName)
       const more = extras
         .filter(({ effect }) => effect === call.effect)
         .map(
@@ -75,7 +75,8 @@ function rowsFor({ operation, effect, atMs }: Call, acts: readonly AuditedAct[] 
   return acts.find((act) => act.subject === `${operation}/${effect}` && act.atMs >= Math.floor(atMs))?.rows ?? 0
 }
 
-function recordedOf(search: CallSearch, call: Call, step: StepRecord | undefined): Result {
+function recordedOf(search: CallSearch, call: Call, steps: ReadonlyMap<string, StepRecord>): Result {
+  const step = steps.get(call.effect)
   const { operation, effect, atMs, direction, amount, currency } = call
   const decimal = amount === undefined ? undefined : decimalOf(Math.abs(amount), currency ?? '')
   const facts = { operation, effect, atMs, direction, amount: decimal, currency }
@@ -86,7 +87,9 @@ function recordedOf(search: CallSearch, call: Call, step: StepRecord | undefined
     return { ...facts, result: mayBeApplied ? 'in-doubt' : 'none' }
   }
   if (isRefusedResult(step?.effect)) return { ...facts, result: 'none' }
-  const text = search.opened('result', { ...call, text: step?.result ?? 'null' })?.text ?? 'null'
-  const isUnpaid = paymentStateOf(JSON.parse(text))?.isUnpaid === true
-  return { ...facts, providerId: providerIdIn(text), result: isUnpaid ? 'open' : 'applied' }
+  const textOf = (one: StepRecord | undefined) =>
+    search.opened('result', { ...call, effect: one?.name ?? effect, text: one?.result ?? 'null' })?.text ?? 'null'
+  const text = textOf(step)
+  const isOpen = isOpenPayment({ direction, step, text }, [...steps.values()], textOf)
+  return { ...facts, providerId: providerIdIn(text), result: isOpen ? 'open' : 'applied' }
 }
