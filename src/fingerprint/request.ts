@@ -33,7 +33,12 @@ export interface FingerprintRequest {
   readonly body?: Uint8Array | undefined
   /** SHA-256 of a body that was streamed, 32 bytes. */
   readonly bodySha256?: Uint8Array | undefined
-  /** The parsed body, if the framework does not keep the bytes. Refused if parsing visibly lost something. */
+  /**
+   * The parsed body, if the framework does not keep the bytes. Refused if parsing visibly lost something.
+   *
+   * @remarks
+   * Integers beyond 2^53 - 1 are refused, but lost digits of a fraction go unnoticed. Pass `body` if such digits matter.
+   */
   readonly parsed?: unknown
   /** The fields of the body that matter. A key can be reused with other values in all other fields. */
   readonly fields?: unknown

@@ -302,8 +302,10 @@ export interface RouteOptions<Req> extends LateRepeatOptions {
    * be reused with other values in all other fields.
    *
    * @remarks
-   * Extend the selection when the request gains a field. `body.json()` rounds integers above 2^53 here, so read such ids from
-   * `body.bytes`. The request is compared by its bytes instead if `body.json()` cannot decode it, or if it would exceed
+   * Extend the selection when the request gains a field. `body.json()` rounds integers above 2^53 here, so two such ids can
+   * count as equal. Read them from `body.bytes`.
+   *
+   * The request is compared by its bytes instead if `body.json()` cannot decode it, or if it would exceed
    * `bodyBytesMax` after decompression.
    */
   readonly fingerprint?: ((request: Req, body: FingerprintBody) => { readonly fields: unknown }) | undefined
@@ -340,6 +342,10 @@ export interface RouteOptions<Req> extends LateRepeatOptions {
    *
    * A replayed page needs its policy with the original nonce. If a middleware sets the policy only while the response is being sent,
    * mount it after the guard. Hono's `secureHeaders` works in any position.
+   *
+   * A kept header can hold the version of a response, so that you can convert older ones outside the guard. During a rolling
+   * update, old processes also replay what new ones have stored. So deploy code that reads both shapes of the response before
+   * code that writes the new shape.
    */
   readonly keepHeaders?: readonly string[] | undefined
   /**

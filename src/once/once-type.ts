@@ -172,6 +172,7 @@ export interface LiveOnce<Tx> {
    * With `forMs: 50_000`, jobs start during the first 34 seconds. Running ones get twelve more, and begin no call to a provider after the
    * first five of those. A handler that ignores its aborted signal can commit nothing. From the third stop in a row without a finished
    * step or chunk, each stop counts as a failure of the job. A listener's handler fails as soon as it is too long for a whole call.
+   * Due jobs of a kind that no call knows are reported at once.
    *
    * @throws {OnceError} SCHEMA_MISSING; STORE_UNAVAILABLE if the database does not answer at the end.
    * @example
@@ -311,7 +312,13 @@ export interface LiveOnce<Tx> {
    * @returns A function that unsubscribes.
    */
   subscribe(listener: (event: OnceEvent) => unknown): () => void
-  /** Creates or updates the tables. Safe to call in several processes at once. */
+  /**
+   * Creates or updates the tables. Safe to call in several processes at once.
+   *
+   * @remarks
+   * With nothing to do, it only reads. On PostgreSQL it replaces all SQL functions in one transaction, and keeps their grants.
+   * An older release never puts its own functions back.
+   */
   migrate(options?: MigrateOptions): Promise<MigrationReport>
   /**
    * Checks the database.

@@ -32,7 +32,10 @@ const FILTERS = ['all', 'waiting', 'cause', 'error', 'kind', 'scope', 'topic', '
 export function bulkOptions(command: Command, act: BulkAct): Command {
   command
     .option('--all', 'all that are parked or in quarantine; the next options select some')
-    .option('--waiting', 'those that wait for their next attempt; needs --all, another filter or message ids')
+    .option(
+      '--waiting',
+      'every unfinished one that needs no person, also a healthy one; needs --all, another filter or message ids',
+    )
     .option('--cause <cause>', 'the state or reason that `list` shows; `unknown` work is selected only by this flag')
     .option('--error <text>', 'a part of the last error, or its place: src/tax.ts:12')
   if (act !== 'discard') command.option('--kind <kind>', 'the kind of job').option(...SCOPE_FILTER)

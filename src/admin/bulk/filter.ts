@@ -25,6 +25,9 @@ export interface BulkFilter {
   /**
    * Takes jobs and messages that wait for their next attempt, instead of parked operations and quarantined messages. A redrive
    * takes only those that have failed. Default: true if `cause` is one of theirs.
+   *
+   * @remarks
+   * A cancel also takes healthy jobs, even running, sleeping and delayed ones, unless `cause` is `job-fails`.
    */
   readonly waiting?: boolean | undefined
   /**

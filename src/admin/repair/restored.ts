@@ -22,7 +22,12 @@ export interface RestoredOptions extends Act {
   readonly fromMs?: number | undefined
   /** When the last process of the lost database stopped. If unsure, choose a later time. */
   readonly toMs?: number | undefined
-  /** Each sequence skips so many numbers, but at most half of those that it has left. `confirm` needs it if there is one; it may be 0. */
+  /**
+   * Each sequence skips so many numbers, but at most half of those that it has left. `confirm` needs it if there is one; it may be 0.
+   *
+   * @remarks
+   * Cycling sequences and those of extensions are left alone.
+   */
   readonly skipSequences?: number | undefined
   /** Sequences that skip nothing, by their names in the plan. */
   readonly keepSequences?: readonly string[] | undefined

@@ -60,7 +60,12 @@ export function isReconciled(value: unknown): value is Reconciled<unknown> {
 }
 
 export interface EffectOptions<Request, Result> {
-  /** Plain JSON data. It is stored before the first call, and every attempt sends exactly this request. */
+  /**
+   * Plain JSON data. It is stored before the first call, and every attempt sends exactly this request.
+   *
+   * @remarks
+   * It is removed when the call's result is stored. After `resolve` it stays for the 24 hours of `undo`, until the next `purge`.
+   */
   readonly request: Request
   /**
    * Makes the call. Switch off retries in the provider's client: they would not be counted.
@@ -69,6 +74,10 @@ export interface EffectOptions<Request, Result> {
    * A returned `Error`, a returned response without a 2xx, and `{ error }` in place of the data count as thrown errors. To go on after a
    * refusal, catch `EffectRefused`, or return data of your own, such as `{ isSent: false }`.
    * If the body may not be JSON, such as a plain `OK`, end with `return response.ok ? null : response`.
+   *
+   * Read a stream to its end here. With Anthropic's SDK, return `anthropic.messages.stream(message, { signal }).finalMessage()`.
+   * `streamText` of `ai` throws no errors, so read its `stream`, and throw the `error` of each part whose type is `error`.
+   *
    * The SDKs of Mollie and Braintree drop the headers, so `Retry-After` and the mark of a replay are lost. They, Adyen's SDK, Postmark's and
    * Resend 6.45 (not 6.51) hide the cause of a failed connection, which then leaves the call in doubt.
    */

@@ -45,7 +45,10 @@ export function resolve(program: Command, io: CliIo): void {
     .option('--final', 'for a whole operation: give up the undo')
     .option('--against-evidence', 'store it despite objections, and without a check by reconcile; audited')
     .option('--dry-run', 'show the evidence and the objections, change nothing')
-    .option('--kind <kind>', 'instead of an id, with --effect: a dry run for all calls in doubt that move no money')
+    .option(
+      '--kind <kind>',
+      'instead of an id, with --effect: a dry run for all calls in doubt whose facts declare no money',
+    )
     .option('--confirm <count>', 'with --kind: resolve them, if they are as many as in the dry run', wholeNumber)
     .option(...IF_VERSION)
     .addHelpText('after', NOTES)

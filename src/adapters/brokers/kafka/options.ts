@@ -49,6 +49,11 @@ export interface KafkaTopicOptions {
   /**
    * A record without an id gets its topic, partition, offset and time as one. That recognises a redelivery, but not a message
    * that its producer has sent twice. Default false: such a record is quarantined.
+   *
+   * @remarks
+   * The offset also wins over the header `message-id`, in which Event Hubs passes on a producer's id. To prefer that id,
+   * return the header from `identify`. If a consumer has already run, either option can change its ids, so that it does not
+   * recognise applied records. Stop it at a lag of 0 before the change, and never replay older records.
    */
   readonly idFromOffset?: boolean | undefined
   /**

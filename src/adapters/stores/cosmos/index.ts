@@ -50,6 +50,8 @@ const TRAITS: StoreTraits = {
  * @remarks
  * - A `partition` has at most 2_048 bytes, or 101 if the container was created without large partition keys. An id has at most 1_023
  *   bytes, without `/`, `\`, `?`, `#`, control characters or a space at its end.
+ * - With Entra ID, assign the role with `az cosmosdb sql role assignment create`, because Azure's general roles grant no access
+ *   to documents. The relay writes in your container too: it deletes the messages that it has moved.
  * - Leases and retention use the process clock, corrected to within two seconds of the service's.
  * - Cosmos DB deletes a record an hour after its retention has ended. A stored response stays as long as its record.
  * - A message with an ordering key costs a consumer up to two more requests, unless it has `orderBy: false`.
