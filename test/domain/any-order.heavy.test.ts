@@ -73,6 +73,10 @@ describe(`any order of answers (SEED=${SEED})`, () => {
     await keepsPromises({ ...drawCase(seed), host: undefined, person: undefined })
   })
 
+  test('an inbox that throws keeps a key behind a message that has crashed its process', async () => {
+    await keepsPromises(drawCase(138))
+  })
+
   test('a batch that commits beside a busy message reports its applied ones', async () => {
     await keepsPromises(drawRush(1_296))
   })
