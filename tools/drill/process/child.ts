@@ -18,7 +18,8 @@ import type { FromProcess, ProcessArguments, ToProcess } from './protocol.ts'
 
 const given = JSON.parse(process.argv[2] ?? '{}') as ProcessArguments
 const report = (message: FromProcess): void => {
-  if (process.connected) process.send?.(message)
+  // Without a callback, a write to a drill that has just ended would be an uncaught error.
+  if (process.connected) process.send?.(message, () => {})
 }
 // Exit with the drill, which may already have ended while this file was loading.
 process.on('disconnect', () => process.exit(0))
