@@ -62,7 +62,6 @@ export const FURTHER_STORES: readonly string[] = [
   'admin/inspection/failure-locations.heavy',
   'admin/pause/pause.heavy',
   'admin/refused/refused.heavy',
-  'admin/repair/restore-runbook.heavy',
   'admin/repair/restored.heavy',
   'admin/resend/history.heavy',
   'admin/resend/reading.heavy',

@@ -87,8 +87,9 @@ export function badDayClaims(open: Open, more: readonly Fault[] = []): void {
     },
   )
 
+  // Each message of a key waits for the broker's answer to the one before it.
   test.for([
-    ['many small', 1_500, ''],
+    ['many small', 200, ''],
     ['large', 100, 'x'.repeat(90_000)],
   ] as const)(
     'on a slow broker, %s messages of one key are sent once and in order',

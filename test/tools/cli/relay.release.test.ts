@@ -146,10 +146,10 @@ describe.skipIf(amqpUrl === null)('effectively-once relay', async () => {
       .out()
       .trim()
       .split('\n')
-      .map((line) => JSON.parse(line) as { kind: string; count?: number })
-    const published = events.filter(({ kind }) => kind === 'published').reduce((sum, { count = 0 }) => sum + count, 0)
+      .map((line) => JSON.parse(line) as { event: string; count?: number })
+    const published = events.filter(({ event }) => event === 'published').reduce((sum, { count = 0 }) => sum + count, 0)
     expect(published).toBe(3)
-    expect(events.map(({ kind }) => kind)).toContain('laneReleased')
+    expect(events.map(({ event }) => event)).toContain('laneReleased')
     expect(await received(3)).toHaveLength(3)
   })
 

@@ -17,6 +17,7 @@ import {
   rejected,
   type Warning,
 } from '../../../../src/index.ts'
+import { eventually } from '../../../support/eventually.ts'
 import { keyOf } from '../../../support/scenes/card.ts'
 import { sendingKey } from '../sending-key.ts'
 
@@ -135,6 +136,8 @@ export function cancelCases(open: () => Shop): void {
     await kind.start(shop.job)
     await worker.start()
     await gate.reached
+    // A cancel before this write would repeat the call with its key, and the shop's provider knows no keys.
+    await eventually('the charge is stored', async () => (await shop.steps())[0]?.state === 'done')
     expect([await kind.cancel(shop.name), signals[0]?.aborted]).toEqual(['cancelling', true])
     gate.open()
     await worker.drain()
