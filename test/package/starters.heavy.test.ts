@@ -14,7 +14,7 @@ import { sized } from '../support/sized.ts'
 
 vi.setConfig({ testTimeout: 1_200_000, hookTimeout: 600_000 })
 
-/** CI has the route's starter, and the release run the others. CI also has ./explored-checkout.heavy.test.ts. */
+/** CI has the route's starter, and the release run the others. */
 const isRelease = sized(false, false, true)
 const STARTERS = isRelease ? ['job', 'events', 'checkout', 'answers'] : ['route']
 const INVOICES = 'invoices: [ { order_id: 1, cents: 4200 } ]\n'

@@ -86,8 +86,9 @@ async function expectRightEnds(client: Client, situations: readonly Situation[])
 /** A client's own retries take real seconds, so CI waits only for Stripe's, and the release run for the others. */
 const isRelease = sized(false, false, true)
 const RETRYING = Object.entries(CLIENTS).filter(([name]) => (name !== 'stripe') === isRelease)
+const IN_CI = /^(stripe|resend|nodemailer|openai|fetch|axios|@aws-sdk|@supabase)/
 
-test.for(isRelease ? [] : Object.entries(CLIENTS))(
+test.for(Object.entries(CLIENTS).filter(([name]) => IN_CI.test(name) !== isRelease))(
   'every job with %s ends right, and shows no credential',
   ([, client]) => expectRightEnds(client, client.hangsOnCut ? SITUATIONS : [...SITUATIONS, 'cut']),
 )
