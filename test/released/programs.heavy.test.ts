@@ -27,7 +27,7 @@ const SERVERS = changedIn(`${FROZEN}/examples`, 'examples/frameworks').filter(
   (name) => /\.(mjs|ts)$/.test(name) && name !== 'orders.mjs',
 )
 
-/** The release run has the example tests that call `explore`, and CI has the other programs. */
+/** The release run has the example tests that call `explore`, and CI has the other example tests. */
 const isRelease = sized(false, false, true)
 
 function suites(): readonly string[] {
@@ -50,7 +50,7 @@ async function ownDatabase({ onTestFinished }: TestContext): Promise<string> {
   return database.url
 }
 
-describe.skipIf(isRelease || !existsSync(`${FROZEN}/run`))('programs of the last release', () => {
+describe.skipIf(!existsSync(`${FROZEN}/run`))('programs of the last release', () => {
   let rabbit: RabbitService | undefined
   let redis: RedisService | undefined
   beforeAll(async () => {
