@@ -27,13 +27,13 @@ type Open = (fault: Fault, context: TestContext) => Promise<BadDay>
 
 /** @param more - `forbidden elsewhere`: the destination of `BAD` needs a broker of its own, behind `routeByTopic`. */
 export function badDayClaims(open: Open, more: readonly Fault[] = []): void {
-  async function scene(fault: Fault, context: TestContext) {
+  async function scene(fault: Fault, context: TestContext, strictOrder = true) {
     const day = await open(fault, context)
     const once = createOnce({ store: memory(), quiet: true })
     const events: RelayEvent[] = []
     const onEvent = (event: RelayEvent) => void events.push(event)
     const backoff = { minMs: 100, maxMs: 1_000 }
-    const relay = once.relay({ broker: day.broker, pollMs: 100, backoff, onEvent })
+    const relay = once.relay({ broker: day.broker, pollMs: 100, backoff, strictOrder, onEvent })
     context.onTestFinished(() => relay.stop())
     const add = async (count: number, topicOf: (n: number) => string, keyOf: (n: number) => string, text = '') => {
       const messages = Array.from({ length: count }, (_, n) => ({
@@ -87,14 +87,15 @@ export function badDayClaims(open: Open, more: readonly Fault[] = []): void {
     },
   )
 
-  // Each message of a key waits for the broker's answer to the one before it.
+  // With `strictOrder` each message waits for the answer to the one before it, so only the first case fills whole requests.
   test.for([
-    ['many small', 200, ''],
-    ['large', 100, 'x'.repeat(90_000)],
+    ['many small', 1_500, '', false],
+    ['small', 200, '', true],
+    ['large', 100, 'x'.repeat(90_000), true],
   ] as const)(
     'on a slow broker, %s messages of one key are sent once and in order',
-    async ([, count, text], context) => {
-      const { day, relay, add, published, waitingTopics } = await scene('slow', context)
+    async ([, count, text, strictOrder], context) => {
+      const { day, relay, add, published, waitingTopics } = await scene('slow', context, strictOrder)
       const ids = await add(
         count,
         () => GOOD,
