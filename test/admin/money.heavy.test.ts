@@ -176,6 +176,29 @@ describe.each([...searchedStores(sharedMongo), ['memory', memoryHarness] as [str
       },
     )
 
+    test.for(MODES)('a payment counts although its job sleeps afterwards: %s', async ([, keys]) => {
+      const { opened, once, summaries } = await open(keys)
+      const renewal = once.define('renewal', {
+        key: (plan: string) => plan,
+        async handler(op) {
+          for (const id of ['pi_1', 'pi_2']) {
+            await call(op, 'charge', { reference: `order-${id}` }, { id })
+            await op.sleep('rest', 60_000)
+          }
+        },
+      })
+      await renewal.add('basic')
+      const worker = once.worker({ kinds: [renewal] })
+      await worker.start()
+      await worker.drain()
+      await opened.advance(120_000)
+      await worker.drain()
+      expect((await summaries(identify('renewal', 'basic').id)).sort()).toEqual([
+        'order-pi_1 was charged once: 12.50 EUR. No refund was found.',
+        'order-pi_2 was charged once: 12.50 EUR. No refund was found.',
+      ])
+    })
+
     test('the entry of a listed payment names the refund that its handler has added', async () => {
       const { once, admin } = await open()
       const refund = once.defineRefund('charge.refund', {

@@ -16,7 +16,7 @@ import { decimalOf } from '../../minor-unit-conversion.ts'
 import type { MoneyCall } from '../../order-money.ts'
 import type { CallSearch } from '../calls.ts'
 import { ifAllowed } from '../shared-state.ts'
-import { isOpenPayment } from './open-payment.ts'
+import { isOfWait, isOpenPayment, type Payer } from './open-payment.ts'
 
 export type Call = CallRow & StoredFacts
 export type Result = Omit<MoneyCall, 'isRepeated'>
@@ -34,14 +34,15 @@ export async function resultsOf(
   const steps = await ifAllowed(search.unsearched, 'the results of calls', () => jobs.steps(id, { mayBeStale: true }))
   const listed = await ifAllowed(search.unsearched, 'unaccounted calls', readListed)
   const accepted = await ifAllowed(search.unsearched, 'accepted differences', () => accountings(store, id))
-  const byName = new Map(steps?.map((step) => [step.name, step]))
+  const job = steps?.some(isOfWait) ? await ifAllowed(search.unsearched, 'waits', () => jobs.find(id)) : undefined
+  const payer = { steps: new Map(steps?.map((step) => [step.name, step])), wait: job?.wait }
   // An entry in doubt that a person has closed may have been denied.
   const extras = (typeof listed === 'object' ? listed : []).filter(
     ({ cause, applied, accountedAtMs }) => cause === null && (applied || accountedAtMs === null),
   )
   return new Map(
     calls.map((call) => {
-      const recorded = recordedOf(search, call, byName)
+      const recorded = recordedOf(search, call, payer)
       const more = extras
         .filter(({ effect }) => effect === call.effect)
         .map(
@@ -75,8 +76,8 @@ function rowsFor({ operation, effect, atMs }: Call, acts: readonly AuditedAct[] 
   return acts.find((act) => act.subject === `${operation}/${effect}` && act.atMs >= Math.floor(atMs))?.rows ?? 0
 }
 
-function recordedOf(search: CallSearch, call: Call, steps: ReadonlyMap<string, StepRecord>): Result {
-  const step = steps.get(call.effect)
+function recordedOf(search: CallSearch, call: Call, payer: Payer): Result {
+  const step = payer.steps.get(call.effect)
   const { operation, effect, atMs, direction, amount, currency } = call
   const decimal = amount === undefined ? undefined : decimalOf(Math.abs(amount), currency ?? '')
   const facts = { operation, effect, atMs, direction, amount: decimal, currency }
@@ -90,6 +91,6 @@ function recordedOf(search: CallSearch, call: Call, steps: ReadonlyMap<string, S
   const textOf = (one: StepRecord | undefined) =>
     search.opened('result', { ...call, effect: one?.name ?? effect, text: one?.result ?? 'null' })?.text ?? 'null'
   const text = textOf(step)
-  const isOpen = isOpenPayment({ direction, step, text }, [...steps.values()], textOf)
+  const isOpen = isOpenPayment({ direction, step, text }, payer, textOf)
   return { ...facts, providerId: providerIdIn(text), result: isOpen ? 'open' : 'applied' }
 }
