@@ -164,11 +164,11 @@ export const httpMutants: readonly Mutant[] = [
     ],
   }),
   ...inFile('src/http/handler/unprotected-writes.ts', {
-    'late-write-after-a-timeout-answer-commits': [
+    'late-read-after-a-timeout-answer-is-sent': [
       'status < 500 && status !== 408',
       'true',
       'test/adapters/stores/postgres/guarded/late-queries.test.ts',
-      'cannot duplicate the writes of its retry',
+      'a read is refused too',
     ],
   }),
   ...inFile('src/domain/operation/stored-response.ts', {

@@ -289,11 +289,11 @@ export const leasedMutants: readonly Mutant[] = [
     ],
   }),
   ...inFile('src/domain/provider/fetch-response.ts', {
-    'declined-fetch-taken-for-a-result': [
-      'if (!isFetched(result) || result.ok) return result',
-      'if (!isFetched(result) || result.status > 0) return result',
+    'body-of-a-failed-fetch-is-not-read': [
+      "await result.text().catch(() => '')",
+      "''",
       'test/domain/job/strange-calls.test.ts',
-      'I11: a failed Response of fetch is classified, and not taken for a result',
+      'the codes in the body of a failed Response reach the refusal',
     ],
   }),
   ...inFile('src/domain/effect/call-with-timeout.ts', {

@@ -95,7 +95,14 @@ export const mongodbMutants: readonly Mutant[] = [
       MONGOOSE,
       'their rollback ends the whole',
     ],
-    'mongodb-half-transaction-commits': ['return isHalf ?', 'return false ?', MONGOOSE, 'and ends late'],
+  }),
+  ...inFile(`${STORE}/transaction/mongoose-calls.ts`, {
+    'mongodb-second-half-is-sent': [
+      '!handle.isCommitted || isLateBranch(work)',
+      'false',
+      MONGOOSE,
+      'the second half of an own transaction',
+    ],
   }),
   ...inFile(`${STORE}/connection/heartbeat/end-dead-sessions.ts`, {
     'mongodb-kills-empty-list': ['killSessions.length > 0', 'dead.length > 0', SESSIONS, 'lists none'],

@@ -15,7 +15,12 @@ export const newServerMutants: readonly Mutant[] = [
       SUITE,
       LOST_INTENT,
     ],
-    'worker-forgets-its-jobs': ['this.#watch.jobs.add(due.claimed)', '', SUITE, 'a job that was lost with its request'],
+    'worker-forgets-its-jobs': [
+      'this.#watch.jobs.add(due.claimed)',
+      '',
+      'test/adapters/stores/postgres/lost-commits/slow-worker.heavy.test.ts',
+      'a worker that comes after the check',
+    ],
   }),
   ...inFile('src/domain/job/owner/restore-lost-steps.ts', {
     'lost-request-not-stored-again': ['start === undefined ||', 'true ||', SUITE, 'a request that loses its operation'],

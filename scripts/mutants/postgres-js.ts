@@ -39,12 +39,6 @@ export const postgresJsMutants: readonly Mutant[] = [
       FAILURES,
       'postgres.js 3 a caller that waits behind a plain query whose session is ended costs no connection',
     ],
-    'postgres-js-commit-left-unwritten': [
-      'text.padEnd(FLUSH_BYTES)',
-      'text',
-      FAILURES,
-      'postgres.js 3 a connection that is reset as its work returns can be opened again',
-    ],
     'postgres-js-query-again-after-rollback': [
       'Object.defineProperties(query, NEVER_AGAIN)',
       'query',

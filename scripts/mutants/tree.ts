@@ -29,7 +29,8 @@ export class Tree {
     this.#from = from
     this.#sources = readSources(from)
     for (const part of PARTS) this.#link(part)
-    symlinkSync(join(from, 'node_modules'), join(this.root, 'node_modules'))
+    // Some tests build an earlier release from the history.
+    for (const part of ['node_modules', '.git']) symlinkSync(join(from, part), join(this.root, part))
     writeSqlModules(this.root)
   }
 

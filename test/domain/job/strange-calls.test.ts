@@ -41,6 +41,12 @@ test('I11: a failed Response of fetch is classified, and not taken for a result'
   expect(setup.provider.count(key)).toBe(1)
 })
 
+test('the codes in the body of a failed Response reach the refusal', async () => {
+  const declined = Response.json({ error: { code: 'card_declined' } }, { status: 402 })
+  const change = { provider: 'stripeV1', call: async () => declined as unknown as { id: string } } as const
+  expect(JSON.stringify(await charging().run('keyed', change))).toContain('card_declined')
+})
+
 test('I11, B19: a Response is not stored as an empty result, and its charge counts as made', async () => {
   const { key, run } = charging()
   const message = expect.stringContaining('has happened')

@@ -177,6 +177,14 @@ export function directionCases(openShop: () => Shop): void {
     expect((await shop.once.admin.show({ id: idOf(shop) }))?.state).toBe(state)
   })
 
+  test('a refused job does not run again if its charge has only started a refund job', async () => {
+    const shop = open()
+    const refund = refundOf(shop, sends(shop))
+    await orderOf(shop, inOrder(charge(refund, moves('in')), call('ship', refusal(400)))).add(null)
+    await workAll(shop)
+    expect((await shop.once.admin.show(shop.name))?.refused?.state).toBe('half-done')
+  })
+
   test('a waiting job gains the declaration of a deploy', async () => {
     const shop = open()
     const refund = refundOf(shop, { handler: look })

@@ -124,16 +124,19 @@ test('B45: two reads find a message behind thousands that are being parked', asy
   expect(await reads).toBeLessThanOrEqual(2)
 })
 
-test('I8: a row waits for a skipped one of its key, also if its own topic answers', async () => {
-  const later = [
-    { topic: 'healthy', orderingKey: 'k', payload: 1 },
-    { topic: 'healthy', payload: 2 },
-  ]
-  const { sent, resume } = await relayOn(storeWith([...silent(200, 'k'), ...later]))
-  await until('the other one passes', () => sent.includes('healthy 2'))
-  await resume()
-  expect(sent.slice(-2)).toEqual(['silent 199', 'healthy 1'])
-})
+test.for([true, false])(
+  'I8: a row waits for a skipped one of its key, also if its own topic answers (strictOrder: %s)',
+  async (strictOrder) => {
+    const later = [
+      { topic: 'healthy', orderingKey: 'k', payload: 1 },
+      { topic: 'healthy', payload: 2 },
+    ]
+    const { sent, resume } = await relayOn(storeWith([...silent(200, 'k'), ...later]), { burstMax: 8, strictOrder })
+    await until('the other one passes', () => sent.includes('healthy 2'))
+    await resume()
+    expect(sent.slice(-2)).toEqual(['silent 199', 'healthy 1'])
+  },
+)
 
 test('B45: a new owner sends only a few of the parked rows of a silent queue', async () => {
   const store = storeWith([...silent(100), { topic: 'healthy', payload: 0 }])

@@ -26,8 +26,8 @@ import { type Connection, sessions, watch } from './version-3-reserve.ts'
 const FLUSH_BYTES = 1_024
 const padded = (text: string) => text.padEnd(FLUSH_BYTES)
 /**
- * A work ends in an immediate, and the driver would write in the next one. If the socket closes in between, the driver keeps the
- * bytes, and cannot open this connection again for minutes. So these texts are padded.
+ * A work ends in an immediate, and the driver would write in the next one. If the socket closes in between, older releases keep
+ * the bytes, and cannot open this connection again for minutes. So these texts are padded.
  */
 const AT_ONCE = new Map(['commit', 'rollback'].map((text) => [text, padded(text)]))
 const ENDS: readonly string[] = [...AT_ONCE.values()]

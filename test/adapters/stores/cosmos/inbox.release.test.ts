@@ -125,8 +125,11 @@ describe.skipIf(isRealAccount)('answers that the service may give', () => {
       const inbox = on.inbox({ name: 'orders', partition: () => 'o-1', orderBy: true, whenFailed: 'store', handle })
       return (await inbox.receive({ id, orderingKey: 'o-1', body: {} })).outcome
     }
+    // The first message of a process causes a write, whose answer would show it the newest state.
+    const other = another()
+    expect(await receive(other, 'first', () => {})).toBe('applied')
     expect(await receive(once, 'placed', () => expect.unreachable())).toBe('waiting')
-    expect(await receive(another(), 'paid', create)).toBe('waiting')
+    expect(await receive(other, 'paid', create)).toBe('waiting')
     expect(await stored('o-1')).toEqual([])
   })
 

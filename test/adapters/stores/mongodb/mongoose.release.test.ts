@@ -409,6 +409,24 @@ describe.skipIf(sharedMongo === undefined)('Express with Mongoose', () => {
     },
   )
 
+  test('after a 400, the second half of an own transaction is refused, even if the driver itself writes it', async () => {
+    const { mongoose, Order, route, notes } = await application()
+    const sessions: Awaited<ReturnType<typeof mongoose.startSession>>[] = []
+    const post = route(async (_, res) => {
+      const session = await mongoose.startSession()
+      session.startTransaction()
+      await Order.create([{ note: 'a' }], { session })
+      sessions.push(session)
+      res.status(400).end()
+    })
+    await post()
+    const [session] = sessions
+    const orders = mongoose.connection.getClient().db(mongoose.connection.name).collection(Order.collection.name)
+    await expect(orders.insertOne({ note: 'b' }, session && { session })).rejects.toThrow('was not sent')
+    await session?.commitTransaction()
+    expect(await notes()).toEqual([])
+  })
+
   test('a webhook that is delivered twice writes once', async () => {
     const { app, address, once, Order, notes } = await application()
     const handlers = { 'issues.opened': async () => void (await Order.create({ note: 'issue' })) }

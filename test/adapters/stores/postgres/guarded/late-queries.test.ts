@@ -36,6 +36,7 @@ const failed = new Error('the work failed')
 const ignore = () => {}
 const operation = () => ({ scope: 'shop', key: randomUUID(), payload: null })
 const insert = (name: string, on: Pick<pg.Pool, 'query'> = pool) => on.query('insert into written values ($1)', [name])
+const read = () => pool.query('select from written')
 const written = async () => (await pool.query('select name from written order by name')).rows.map(({ name }) => name)
 /** A deferred constraint that shares its name with an immediate one is checked only at the COMMIT of the work. */
 const failAtCommit = () => pool.query('insert into pair values (1), (1)')
@@ -90,6 +91,15 @@ test.each<[string, () => unknown]>([
   }
   await once.transaction(operation(), work).catch(ignore)
   expect([await resume(), await written()]).toEqual([[REFUSED], []])
+})
+
+test('a late read of a failed work is refused too', async () => {
+  const work = () => {
+    leave(read)
+    throw failed
+  }
+  await once.transaction(operation(), work).catch(ignore)
+  expect(await resume()).toEqual([REFUSED])
 })
 
 test('of a lost attempt, its successor and a duplicate, only the committed one writes late', async () => {
@@ -183,9 +193,10 @@ test.each<[string, number, () => Promise<unknown>, object?]>([
   ['a lost connection', 400, loseConnection],
   ['a deadlock', 400, () => pool.query("do $$ begin raise using errcode = '40P01'; end $$")],
   ['a failed COMMIT', 201, failAtCommit],
-])('a handler that is cut off by %s cannot write after its answer', async (_, status, cut, options) => {
+])('a handler that is cut off by %s can neither write nor read after its answer', async (_, status, cut, options) => {
   const { post } = await route(async (_req, res) => {
     leave()
+    leave(read)
     await cut().catch(ignore)
     res.status(status).end()
   }, options)
@@ -193,7 +204,7 @@ test.each<[string, number, () => Promise<unknown>, object?]>([
   while (branches.length === 0) expect(await post()).toBeGreaterThanOrEqual(500)
   signals.emit('answer')
   await new Promise(setImmediate)
-  expect([await resume(), await written()]).toEqual([[expect.stringContaining('NOT_A_TRANSACTION')], []])
+  expect([await resume(), await written()]).toEqual([Array(2).fill(expect.stringContaining('NOT_A_TRANSACTION')), []])
 })
 
 test('the handler of a duplicate request cannot write after its answer', async () => {
@@ -362,6 +373,14 @@ test.each([408, 500, 503])(
     ])
   },
 )
+
+test.each([408, 500])('after the answer %i a read is refused too', async (status) => {
+  const { post } = await route((_req, res) => {
+    leave(read)
+    res.status(status).end()
+  })
+  expect([await post(), await resume(), await written()]).toEqual([status, [REFUSED], []])
+})
 
 test('a failed transaction of the application stays failed after the answer', async () => {
   const { post } = await route(async (_req, res) => {

@@ -627,7 +627,9 @@ test('a connection that was opened during a work does not bring the callbacks of
     )
   const failing = once.transaction({ scope: 'shop', key: 'callbacks', payload: null }, async () => {
     // On a second connection, like every statement of the store outside the work.
+    const before = pool.totalCount
     await once.migrate()
+    expect([before, pool.totalCount]).toEqual([1, 2])
     open()
     await elsewhere
     throw new Error('the work failed')
