@@ -35,7 +35,7 @@ export function isOpenPayment(call: DoneCall, payer: Payer, textOf: (step: StepR
     const value = memberOf(JSON.parse(textOf(step)), 'value')
     return id !== undefined && providerIdOf(value) === id && paymentStateOf(value)?.isUnpaid !== true
   }
-  return wasUnpaid && !payer.steps.values().filter(isSignal).some(reportsPayment)
+  return wasUnpaid && ![...payer.steps.values()].filter(isSignal).some(reportsPayment)
 }
 
 /** The row of a wait or of its time-out. */
@@ -47,7 +47,7 @@ export function isOfWait(step: StepRecord | undefined): boolean {
 function hasOnlyOpened({ direction, step }: DoneCall, id: string | undefined, payer: Payer): boolean {
   if (direction !== 'in' || step === undefined) return false
   if (step.effect?.delivery === 'at-least-once') return true
-  const waits = payer.steps.values().filter((later) => later.position > step.position && isOfWait(later))
+  const waits = [...payer.steps.values()].filter((later) => later.position > step.position && isOfWait(later))
   return paymentObjectOf(id ?? '') !== undefined && waits.some(({ name }) => !isSleep(name, payer))
 }
 
