@@ -32,7 +32,8 @@ export interface Sender<Connection, Wire> extends Connector<Connection> {
   encode(message: OutgoingMessage): Encoded<Wire>
   /**
    * Returns one result for each message, in their order. A rejection or a result `disconnected` gives the connection up, with
-   * all unconfirmed messages: they must not overtake one that will be sent again.
+   * all unconfirmed messages: they must not overtake one that will be sent again. After such a result, the other requests to
+   * that destination may still end.
    */
   send(
     connection: Connection,
@@ -94,6 +95,11 @@ class BatchPublisher<Connection, Wire> implements Publisher {
   #positions = 0
   #confirmedPosition = 0
   #willFlush = false
+  /**
+   * Set from a result `disconnected` until the other requests of its destination have ended; nothing is sent meanwhile. A throttling
+   * broker takes some of their messages, and without those confirms the same ones would be sent again and again.
+   */
+  #failed: { readonly to: Destination<Wire>; readonly reason: string } | undefined
   #closing: Promise<void> | undefined
 
   constructor(sender: Sender<Connection, Wire>, { publishTimeoutMs, onState }: PublisherOptions) {
@@ -160,7 +166,7 @@ class BatchPublisher<Connection, Wire> implements Publisher {
   #flush(): void {
     this.#willFlush = false
     const { open } = this.#link
-    if (open === undefined || this.#link.state.kind === 'blocked') return
+    if (open === undefined || this.#failed !== undefined || this.#link.state.kind === 'blocked') return
     for (const [name, destination] of this.#destinations) {
       while (destination.requests.size < (this.#sender.requestsMax ?? 1)) {
         const entries = this.#nextBatch(destination)
@@ -204,29 +210,29 @@ class BatchPublisher<Connection, Wire> implements Publisher {
       const batch = entries.map(({ wire }) => wire)
       const results = await this.#sender.send(open.connection, batch, { destination: name, signal: ending.signal })
       to.isAnswering ||= !ending.signal.aborted
-      if (!ending.signal.aborted) this.#settle(open, entries, results)
+      if (!ending.signal.aborted) this.#settle(to, entries, results)
     } catch (error) {
       if (!ending.signal.aborted) open.session.lose(reasonOf(error))
     }
     to.requests.delete(request)
+    if (this.#failed?.to === to && to.requests.size === 0) open.session.lose(this.#failed.reason)
     this.#flushSoon()
   }
 
-  #settle({ session }: Open<Connection>, entries: readonly Entry<Wire>[], results: readonly PublishResult[]): void {
-    let lostBy: string | undefined
+  #settle(to: Destination<Wire>, entries: readonly Entry<Wire>[], results: readonly PublishResult[]): void {
     for (const [at, entry] of entries.entries()) {
       const result = results[at] ?? { kind: 'disconnected', reason: 'the answer left the message out' }
-      if (result.kind === 'disconnected') lostBy ??= result.reason
+      if (result.kind === 'disconnected') this.#failed ??= { to, reason: result.reason }
       else this.#unconfirmed.settle(entry, result)
       if (result.kind === 'confirmed') this.#confirmedPosition = Math.max(this.#confirmedPosition, entry.position)
     }
-    if (lostBy === undefined) this.#link.healthy()
-    else session.lose(lostBy)
+    if (this.#failed === undefined) this.#link.healthy()
   }
 
   /** If later messages were confirmed, the connection works, and one silent destination must not stop the others. (B45) */
   #onOverdue(overdue: readonly Entry<Wire>[], reason: string): void {
     const { state } = this.#link
+    if (this.#failed !== undefined) return this.#link.open?.session.lose(this.#failed.reason)
     // A new connection would be blocked as well.
     if (state.kind === 'blocked') return this.#giveUpAll(`${reason}; ${state.reason}`)
     if (overdue.some(({ position }) => position > this.#confirmedPosition)) return this.#link.open?.session.lose(reason)
@@ -255,6 +261,7 @@ class BatchPublisher<Connection, Wire> implements Publisher {
   #giveUpAll(reason: string): void {
     const requests = [...this.#destinations.values()].flatMap((destination) => [...destination.requests])
     this.#destinations.clear()
+    this.#failed = undefined
     for (const { ending } of requests) ending.abort(new Error(reason))
     this.#unconfirmed.settleAll({ kind: 'disconnected', reason })
   }

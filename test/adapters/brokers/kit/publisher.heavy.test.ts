@@ -138,6 +138,25 @@ describe('batch publisher', () => {
     expect([sent(), closed]).toEqual([['abc'], [1]])
   })
 
+  test.for(['answers', 'stays silent'])(
+    'after a throttled request nothing is sent, and one beside it that %s ends first',
+    async (other) => {
+      const { publish, requests, confirm, results, sent, closed } = await opened({ batchMax: 1, requestsMax: 2 })
+      publish('abc')
+      await pass()
+      requests[1]?.answer([{ kind: 'disconnected', reason: 'throttled' }])
+      await pass()
+      expect([results, closed]).toEqual([[], []])
+      await (other === 'answers' ? confirm(0) : pass(TIMEOUT_MS + 1))
+      expect(results).toEqual([
+        other === 'answers' ? 'a confirmed' : 'a disconnected',
+        'b disconnected',
+        'c disconnected',
+      ])
+      expect([sent(), closed]).toEqual([['a', 'b'], [1]])
+    },
+  )
+
   test('B45: a silent destination fails alone if later messages were confirmed, otherwise the connection ends', async () => {
     const { publish, confirm, results, closed } = await opened()
     publish('a', { topic: 'silent' })
