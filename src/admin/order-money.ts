@@ -113,7 +113,7 @@ function summaryOf({ reference, paymentJobs, calls }: Pick<OrderMoney, 'referenc
     paymentText(name, 'charged', charges ?? []),
     paymentText(name, 'paid out', payouts ?? []),
     counted(having(payments, 'in-doubt'), 'payment', 'may have taken effect'),
-    counted(having(payments, 'open'), 'payment', 'was opened, but is not known to be paid'),
+    counted(having(payments, 'open'), 'payment', 'may have stayed unpaid'),
     counted(having(refunds, 'applied'), 'refund', 'took effect'),
     paid > 1 && refunded.size > 0 && `Money went back for ${[...refunded].join(', ')}.`,
     counted(having(refunds, 'in-doubt', 'open'), 'refund', 'may have taken effect'),

@@ -71,7 +71,7 @@ describe.each([...searchedStores(sharedMongo), ['memory', memoryHarness] as [str
       const id = await run((op) => call(op, 'charge', {}))
       for (const amount of [100, 100]) await run((op) => call(op, 'refund', { amount, direction: 'refund' }))
       expect(await summaries(id)).toEqual([
-        'order-1 was charged in 2 parts: 2.00 EUR and 12.50 EUR. One payment was opened, but is not known to be paid: 12.50 EUR. 2 refunds took effect: 1.00 EUR and 1.00 EUR.',
+        'order-1 was charged in 2 parts: 2.00 EUR and 12.50 EUR. One payment may have stayed unpaid: 12.50 EUR. 2 refunds took effect: 1.00 EUR and 1.00 EUR.',
       ])
       expect((await admin.find('order-1')).hits.flatMap(({ calls = [] }) => calls).some((one) => one.isRepeated)).toBe(
         false,
@@ -159,7 +159,7 @@ describe.each([...searchedStores(sharedMongo), ['memory', memoryHarness] as [str
         await checkout.add({ order: 'order-1', payment: 'pi_paid' })
         await checkout.add({ order: 'order-2', payment: 'pi_late' })
         await work()
-        const OPEN = 'One payment was opened, but is not known to be paid: 12.50 EUR.'
+        const OPEN = 'One payment may have stayed unpaid: 12.50 EUR.'
         expect(await summaryOf('pi_late')).toEqual([`order-2 may have been charged. ${OPEN}`])
 
         await checkout.deliver('cart-pi_paid', 'paid', 'pi_paid')
@@ -175,6 +175,40 @@ describe.each([...searchedStores(sharedMongo), ['memory', memoryHarness] as [str
         expect(await admin.unaccounted()).toEqual([])
       },
     )
+
+    test.for(MODES)('a late and a second payment count while their refunds wait: %s', async ([, keys]) => {
+      const { opened, once, summaries } = await open(keys)
+      const refund = once.defineRefund('payment.refund', { handler() {} })
+      const checkout = once.define('checkout', {
+        key: (order: string) => order,
+        whenUnused: { paid: refund },
+        async handler(op, order) {
+          const facts = { amount: 1250, currency: 'EUR', reference: order, direction: 'in' } as const
+          const opens = {
+            request: null,
+            delivery: 'at-least-once',
+            facts,
+            call: () => ({ id: `pi_${order}` }),
+          } as const
+          await op.effect('open', { ...opens, undo: refund })
+          return (await op.waitFor('paid', { timeoutMs: 60_000 })).timedOut ? rejected('UNPAID') : null
+        },
+      })
+      await Promise.all([checkout.add('late'), checkout.add('twice')])
+      const worker = once.worker({ kinds: [checkout] })
+      await worker.start()
+      await worker.drain()
+      await checkout.deliver('twice', 'paid', 'pi_twice')
+      await opened.advance(120_000)
+      await worker.drain()
+      await checkout.deliver('late', 'paid', 'pi_late')
+      await checkout.deliver('twice', 'paid', 'pi_second')
+      const WAITS = 'The job payment.refund has not finished for a payment, and may still refund it.'
+      expect(await summaries(identify('checkout', 'late').id)).toEqual([`late was charged once: 12.50 EUR. ${WAITS}`])
+      expect(await summaries(identify('checkout', 'twice').id)).toEqual([
+        `twice was charged twice: 12.50 EUR. ${WAITS}`,
+      ])
+    })
 
     test.for(MODES)('a payment counts although its job sleeps afterwards: %s', async ([, keys]) => {
       const { opened, once, summaries } = await open(keys)

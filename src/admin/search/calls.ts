@@ -51,7 +51,7 @@ export class CallSearch {
   }
 
   /** Undefined if this process lacks its key. */
-  opened(part: HashedPart, row: CallRow): CallRow | undefined {
+  opened<Row extends Pick<CallRow, 'operation' | 'effect' | 'text'>>(part: HashedPart, row: Row): Row | undefined {
     if (!isEncrypted(row.text)) return row
     for (const ring of this.#rings) {
       try {

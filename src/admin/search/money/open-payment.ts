@@ -26,6 +26,8 @@ export interface Payer {
   readonly steps: ReadonlyMap<string, StepRecord>
   /** The wait that has not ended yet. */
   readonly wait: Wait | undefined
+  /** The ids of its payments that went to a refund job (./unused-payments.ts). */
+  readonly unused: readonly string[]
 }
 
 export function isOpenPayment(call: DoneCall, payer: Payer, textOf: (step: StepRecord) => string): boolean {
@@ -35,7 +37,9 @@ export function isOpenPayment(call: DoneCall, payer: Payer, textOf: (step: StepR
     const value = memberOf(JSON.parse(textOf(step)), 'value')
     return id !== undefined && providerIdOf(value) === id && paymentStateOf(value)?.isUnpaid !== true
   }
-  return wasUnpaid && ![...payer.steps.values()].filter(isSignal).some(reportsPayment)
+  return (
+    wasUnpaid && !payer.unused.includes(id ?? '') && ![...payer.steps.values()].filter(isSignal).some(reportsPayment)
+  )
 }
 
 /** The row of a wait or of its time-out. */

@@ -17,6 +17,7 @@ import type { MoneyCall } from '../../order-money.ts'
 import type { CallSearch } from '../calls.ts'
 import { ifAllowed } from '../shared-state.ts'
 import { isOfWait, isOpenPayment, type Payer } from './open-payment.ts'
+import { unusedPaymentsOf } from './unused-payments.ts'
 
 export type Call = CallRow & StoredFacts
 export type Result = Omit<MoneyCall, 'isRepeated'>
@@ -34,8 +35,12 @@ export async function resultsOf(
   const steps = await ifAllowed(search.unsearched, 'the results of calls', () => jobs.steps(id, { mayBeStale: true }))
   const listed = await ifAllowed(search.unsearched, 'unaccounted calls', readListed)
   const accepted = await ifAllowed(search.unsearched, 'accepted differences', () => accountings(store, id))
-  const job = steps?.some(isOfWait) ? await ifAllowed(search.unsearched, 'waits', () => jobs.find(id)) : undefined
-  const payer = { steps: new Map(steps?.map((step) => [step.name, step])), wait: job?.wait }
+  const readWaits = async () => ({
+    wait: (await jobs.find(id))?.wait,
+    unused: await unusedPaymentsOf(jobs, search, id),
+  })
+  const waits = steps?.some(isOfWait) ? await ifAllowed(search.unsearched, 'waits', readWaits) : undefined
+  const payer = { steps: new Map(steps?.map((step) => [step.name, step])), wait: undefined, unused: [], ...waits }
   // An entry in doubt that a person has closed may have been denied.
   const extras = (typeof listed === 'object' ? listed : []).filter(
     ({ cause, applied, accountedAtMs }) => cause === null && (applied || accountedAtMs === null),
@@ -60,8 +65,27 @@ export async function resultsOf(
       const known = isCorrected && recorded.result !== 'applied' ? more : [recorded, ...more]
       const further = rowsFor(call, accepted) - known.filter(({ result }) => result !== 'none').length
       const row: Result = { ...recorded, providerId: undefined, result: 'applied', extra: 'accounted' }
-      return [call, [...known, ...Array.from({ length: Math.max(0, further) }, () => row)]]
+      const others = otherPayments(search, call, payer).map(
+        (providerId): Result => ({ ...recorded, providerId, amount: undefined, result: 'applied' }),
+      )
+      const rows = Array.from({ length: Math.max(0, further - others.length) }, () => row)
+      return [call, [...known, ...others, ...rows]]
     }),
+  )
+}
+
+/** The unused payments that no call has opened. They count for the job's last call with `facts`, if that takes money. */
+function otherPayments(search: CallSearch, call: Call, { steps, unused }: Payer): string[] {
+  const declared = [...steps.values()].filter(({ effect }) => effect?.facts !== undefined)
+  const position = steps.get(call.effect)?.position ?? 0
+  if (unused.length === 0 || call.direction !== 'in' || declared.some((step) => step.position > position)) return []
+  const opened = declared.map((step) => providerIdIn(resultText(search, call, step)))
+  return unused.filter((id) => !opened.includes(id))
+}
+
+function resultText(search: CallSearch, { operation }: Call, step: StepRecord | undefined): string {
+  return (
+    (step && search.opened('result', { operation, effect: step.name, text: step.result ?? 'null' })?.text) ?? 'null'
   )
 }
 
@@ -88,9 +112,7 @@ function recordedOf(search: CallSearch, call: Call, payer: Payer): Result {
     return { ...facts, result: mayBeApplied ? 'in-doubt' : 'none' }
   }
   if (isRefusedResult(step?.effect)) return { ...facts, result: 'none' }
-  const textOf = (one: StepRecord | undefined) =>
-    search.opened('result', { ...call, effect: one?.name ?? effect, text: one?.result ?? 'null' })?.text ?? 'null'
-  const text = textOf(step)
-  const isOpen = isOpenPayment({ direction, step, text }, payer, textOf)
+  const text = resultText(search, call, step)
+  const isOpen = isOpenPayment({ direction, step, text }, payer, (one) => resultText(search, call, one))
   return { ...facts, providerId: providerIdIn(text), result: isOpen ? 'open' : 'applied' }
 }
