@@ -65,8 +65,10 @@ describe.each([...searchedStores(sharedMongo), ['memory', memoryHarness] as [str
     })
 
     test('a deposit with its rest, two refunds and an unpaid attempt are no repeat', async () => {
-      const { admin, run, summaries } = await open()
+      const { opened, admin, run, summaries } = await open()
       await run((op) => call(op, 'deposit', { amount: 200 }))
+      // Calls of one millisecond have no order.
+      await opened.advance(1_000)
       await run((op) => call(op, 'charge', {}, { id: 'pi_1', object: 'payment_intent', status: 'requires_action' }))
       const id = await run((op) => call(op, 'charge', {}))
       for (const amount of [100, 100]) await run((op) => call(op, 'refund', { amount, direction: 'refund' }))
