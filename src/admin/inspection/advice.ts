@@ -72,7 +72,7 @@ export const GROUP_STEPS: Record<Exclude<StandstillState, EntryState>, NextStep>
   ],
   unconfirmed: ['The broker does not confirm these events. Check the queues of this topic; the relay retries'],
   'no-consumer': [
-    'No process takes these messages. Start the consumer or listener with this name, or call drain of its inbox. If it runs, read its log: it may get no database connection',
+    'No process takes these messages. Start the consumer or listener with this name. If it runs, read its log: it may get no database connection. For once.inbox, call drain on a schedule',
   ],
   'no-handler': [
     "The consumer has no handler for this type. Add one to handlers, or set otherTypes: 'ignore' if no version needs it. A listener has topics and retired instead",

@@ -79,8 +79,8 @@ function otherPayments(search: CallSearch, call: Call, { steps, unused }: Payer)
   const declared = [...steps.values()].filter(({ effect }) => effect?.facts !== undefined)
   const position = steps.get(call.effect)?.position ?? 0
   if (unused.length === 0 || call.direction !== 'in' || declared.some((step) => step.position > position)) return []
-  const opened = declared.map((step) => providerIdIn(resultText(search, call, step)))
-  return unused.filter((id) => !opened.includes(id))
+  const ofCalls = declared.map((step) => providerIdIn(resultText(search, call, step)))
+  return unused.filter((id) => !ofCalls.includes(id))
 }
 
 function resultText(search: CallSearch, { operation }: Call, step: StepRecord | undefined): string {

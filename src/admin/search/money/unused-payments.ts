@@ -10,7 +10,7 @@ import { signalName } from '../../../domain/stored/wait-names.ts'
 import { memberOf } from '../../../shared/unknown-values.ts'
 import type { CallSearch } from '../calls.ts'
 
-/** For each state of the refund jobs. */
+/** The most refund jobs that are read in each state. */
 const JOBS_MAX = 50
 
 /** The providers' ids of the payments that were delivered to this job, and that went to a refund job. */
