@@ -228,7 +228,8 @@ export class Sending {
       }
     }
     if (accepted.recorded) {
-      if (status?.state === 'completed') return this.#completed(accepted.answer)
+      // Its result was too large for an earlier release, or the service withholds it.
+      if (status?.state === 'completed') return this.#unknown('result-unavailable')
       // The job may still fail, and sending the operation again would only return the same 202.
       return this.#gaveUp(answer.status === 403 || seen.page ? 'login' : 'fault')
     }
