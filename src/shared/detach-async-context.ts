@@ -19,14 +19,21 @@ class Scope extends AsyncResource {
   }
 }
 
-/** Node.js has no public way to an empty context. The nearest is the context in which the package was imported. */
-const atImport = /* @__PURE__ */ processWide('context at import', () => new Scope())
+/**
+ * Node.js has no public way to an empty context, and a request may be the first to import the package. So this scope drops the frame
+ * that it has captured. On a runtime without that member, it keeps the context of the import.
+ */
+const empty = /* @__PURE__ */ processWide('context at import', () => {
+  const scope = new Scope()
+  const frame = Object.getOwnPropertySymbols(scope).find(({ description }) => description === 'context_frame')
+  return frame === undefined ? scope : Object.assign(scope, { [frame]: undefined })
+})
 
 /** The tracers of `openTelemetry`. The active trace is process-wide, so the first one serves every `once`. */
 export const loopWrappers: { untraced<T>(call: () => T): T }[] = /* @__PURE__ */ processWide('loop wrappers', () => [])
 
 export function detached<T>(call: () => T): T {
-  return within(atImport, () => untraced(call))
+  return within(empty, () => untraced(call))
 }
 
 /** Keeps `call` and its timers out of every trace. Otherwise an instrumented driver would make a span for each poll. */

@@ -4,9 +4,9 @@
  * @module
  */
 
+import { detached } from '../../shared/detach-async-context.ts'
 import { integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import type { Engine } from '../operation/engine.ts'
-import { inBackground } from '../transaction/current-work.ts'
 import { close } from './close.ts'
 import { Health, type OnceHealth } from './health.ts'
 
@@ -37,7 +37,7 @@ export function createLifecycle<Tx>(engine: Engine<Tx>, checks: readonly { end()
       registry.beginClose()
       engine.tables.checked = true
       for (const check of checks) check.end()
-      closed ??= inBackground(() => close(engine, timeoutMs))
+      closed ??= detached(() => close(engine, timeoutMs))
       await closed
     },
     health: () => health.read(),

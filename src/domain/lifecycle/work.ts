@@ -4,6 +4,7 @@
  * @module
  */
 
+import { detached } from '../../shared/detach-async-context.ts'
 import { refuseBound } from '../../shared/drain-and-stop-options.ts'
 import { nameOfError } from '../../shared/error-name.ts'
 import { processWide } from '../../shared/process-wide.ts'
@@ -13,7 +14,6 @@ import { WORK_OPTIONS, type WorkerSettings, type WorkOptions } from '../job/work
 import type { Worker } from '../job/worker/worker.ts'
 import type { Engine } from '../operation/engine.ts'
 import { type DefinedSchedule, schedulesOf } from '../schedule/defined-schedule.ts'
-import { inBackground } from '../transaction/current-work.ts'
 
 /** The result of `once.work`. `stop` also stops the schedules that it has started. */
 export type Working = Pick<Worker, 'drain' | 'stop' | 'health'>
@@ -133,7 +133,7 @@ async function start<Tx>(engine: Engine<Tx>, settings: WorkerSettings): Promise<
   try {
     await worker.start()
     defined.onSchedule = (one, replaced) =>
-      inBackground(() => {
+      detached(() => {
         if (replaced) replacedStops = Promise.allSettled([replacedStops, stopSchedule(replaced)]).then(() => {})
         startLate(one)
       })

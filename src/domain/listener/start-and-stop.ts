@@ -7,6 +7,7 @@
  * @module
  */
 
+import { detached } from '../../shared/detach-async-context.ts'
 import { refuseBound, waitOptions } from '../../shared/drain-and-stop-options.ts'
 import { after } from '../../shared/fake-timer-safe-waits.ts'
 import { integerOption, shown } from '../../shared/options.ts'
@@ -18,7 +19,6 @@ import type { Engine } from '../operation/engine.ts'
 import { refuseWithDebezium } from '../outbox/options.ts'
 import { relaySettings } from '../relay/options.ts'
 import { RunningRelay } from '../relay/relay.ts'
-import { inBackground } from '../transaction/current-work.ts'
 import type { FanOutHost } from './fan-out.ts'
 import { checkTopics, createListener, type ListenerHost, type ListenerParts } from './listener.ts'
 import { NO_BROKER } from './null-broker.ts'
@@ -48,7 +48,7 @@ export async function listen<Tx>(
   const part = {
     start: () => running.start(hasBroker, options.brokerTopics),
     stop: (...given: never[]) => running.stop(...given),
-    drain: (bound?: DrainOptions | AbortSignal) => inBackground(() => running.drain(bound)),
+    drain: (bound?: DrainOptions | AbortSignal) => detached(() => running.drain(bound)),
     relay: running.relay,
   }
   const { start, stop } = engine.registry.follow(part, running.facts)

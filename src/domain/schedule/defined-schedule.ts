@@ -4,13 +4,13 @@
  * @module
  */
 
+import { detached } from '../../shared/detach-async-context.ts'
 import { Lazy } from '../../shared/lazy.ts'
 import { shown } from '../../shared/options.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import type { Engine } from '../operation/engine.ts'
 import { progressOf } from '../progress/stream-identity.ts'
 import type { NeverStarted } from '../standstill/never-started.ts'
-import { inBackground } from '../transaction/current-work.ts'
 import type { Schedule } from './cron-ticks.ts'
 import { SCHEDULER_OPTIONS, type SchedulerOptions } from './options.ts'
 import type { Scheduler, SchedulerSettings } from './scheduler.ts'
@@ -87,9 +87,9 @@ function createScheduler<Tx, Payload>(
   const scheduler = new Lazy(async () => new (await loops.get()).TickLoop(engine, name, settings, options))
   const part: Scheduler = {
     name,
-    start: (...given) => inBackground(async () => await (await scheduler.get()).start(...given)),
+    start: (...given) => detached(async () => await (await scheduler.get()).start(...given)),
     stop: async (...given) => await (await scheduler.get()).stop(...given),
-    passTick: () => inBackground(async () => await (await scheduler.get()).passTick()),
+    passTick: () => detached(async () => await (await scheduler.get()).passTick()),
   }
   const ownState = () => (scheduler.value?.isWaiting === true ? 'storeUnavailable' : undefined)
   return engine.registry.follow(part, { kind: 'schedule', name, ownState })

@@ -6,7 +6,6 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { OutboxRow } from '../../contracts/store/outbox/outbox-store.ts'
-import { detached, untraced } from '../../shared/detach-async-context.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import type { Outbox, OutboxBuffer } from '../outbox/buffer.ts'
@@ -283,14 +282,6 @@ export function outsideTransaction<T>(call: () => T): T {
 /** Runs `call` in the context of no work. A socket that it opens keeps that context for all later users. */
 export function withoutWork<T>(call: () => T): T {
   return running.getStore() === undefined ? call() : running.run(undefined, call)
-}
-
-/**
- * Starts a loop, which outlives its caller. Inside a work the whole async context is that of one request, so the loop gets none
- * of it. Elsewhere it keeps the context, which the application may have made for it, except for the trace.
- */
-export function inBackground<T>(call: () => T): T {
-  return running.getStore() === undefined ? untraced(call) : detached(call)
 }
 
 /** Skips ended functions. Otherwise works that each start the next would form an endless chain. */

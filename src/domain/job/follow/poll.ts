@@ -7,10 +7,10 @@
 
 import type { JobStore } from '../../../contracts/store/job/job-store.ts'
 import type { OutputPage } from '../../../contracts/store/job/output.ts'
+import { detached } from '../../../shared/detach-async-context.ts'
 import { isOnceError, OnceError } from '../../../shared/errors.ts'
 import { pause } from '../../../shared/waiting.ts'
 import type { Engine } from '../../operation/engine.ts'
-import { inBackground } from '../../transaction/current-work.ts'
 import type { Feed } from './feed.ts'
 
 const POLL_MS = 125
@@ -61,7 +61,7 @@ export class Poll {
       const abort = () => end()
       followers.add(end)
       signal?.addEventListener('abort', abort)
-      if (!this.#isRunning) void inBackground(() => this.#run())
+      if (!this.#isRunning) void detached(() => this.#run())
     })
   }
 
