@@ -1,6 +1,6 @@
 /**
  * Functions that only 0.6.0 calls, as `name/number of arguments`. The released migrations make them, and they have no source file.
- * The first release after 0.7.0 drops them in a migration, and empties this list.
+ * The first release after 0.7.0 drops them in a migration, and takes them off this list.
  */
 // biome-ignore format: one function to a line
 export const RETIRED: readonly string[] = [
@@ -25,4 +25,6 @@ export const RETIRED: readonly string[] = [
   'repair_resolve/11',
   'undo_act/5',
   'undo_operation/2',
+  // Only 0.7.0 calls this one. It keeps its source, which refuses a named database.
+  'sees_operations/0',
 ]

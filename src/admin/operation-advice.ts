@@ -10,6 +10,7 @@ import { isSecondRefundReason } from '../domain/payment/second-refund-reason.ts'
 import { bareCallReason } from '../shared/call-reasons.ts'
 import { ACT_FLAGS } from '../shared/cli-command.ts'
 import { refusedCallIn } from '../shared/refused-reason.ts'
+import { compensatedFailureIn } from '../shared/rethrown-failure-reasons.ts'
 
 /** A task for the reader, and the words after `effectively-once` that do it. */
 export type Advice = readonly [task: string, ...commands: string[]]
@@ -74,7 +75,15 @@ export function isParkedByCall({ state, reason }: { readonly state: string; read
 }
 
 export const BOUNDED_CALL_STEP: Advice = [
-  'A call that was given up, timed out or failed after a 2xx may have taken effect, and been billed. Check the provider, and timeoutMs and the code of the call. A redrive makes the call again, with all its attempts',
+  'A call that was given up, got no response or failed after a 2xx may have taken effect, and been billed. Check the provider, and timeoutMs and the code of the call. A redrive makes the call again, with all its attempts',
+]
+
+export function hasCompensatedFailure({ reason }: { readonly reason: string | null }): boolean {
+  return compensatedFailureIn(reason) !== undefined
+}
+
+export const COMPENSATED_FAILURE_STEP: Advice = [
+  'If a handler has changed something after the failure of a step, a redrive runs that step after its compensation, and does not take the compensation back. Look at the later steps first. If they gave back or released what the step needs, restore that by hand, or end the job with `resolve --not-applied`',
 ]
 
 export function isSecondRefund({ state, reason }: { readonly state: string; readonly reason: string | null }): boolean {

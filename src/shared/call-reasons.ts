@@ -6,12 +6,13 @@
  */
 
 const GIVEN_UP = /^(?:compensating: )?gave up the call "([\w.:/-]+)"(?: after HTTP \d+)?/
-const PAID = /^(?:compensating: )?attempt (\d+) of \d+ of the call "([\w.:/-]+)"(?: timed out| failed after a 2xx)?/
+const PAID =
+  /^(?:compensating: )?attempt (\d+) of \d+ of the call "([\w.:/-]+)"(?: timed out| got no response| failed after a 2xx)?/
 
 export interface PaidAttempts {
   readonly name: string
   readonly count: number
-  readonly hasTimedOut: boolean
+  readonly end: 'timed out' | 'got no response' | 'failed after a 2xx'
 }
 
 /** @param last - The code of the last attempt's failure. */
@@ -23,8 +24,8 @@ export function givenUpCallIn(reason: string | null | undefined): string | undef
   return GIVEN_UP.exec(reason ?? '')?.[1]
 }
 
-export function paidReason({ name, count, hasTimedOut }: PaidAttempts, max: number): string {
-  return `attempt ${count} of ${max} of the call "${name}" ${hasTimedOut ? 'timed out' : 'failed after a 2xx'}`
+export function paidReason({ name, count, end }: PaidAttempts, max: number): string {
+  return `attempt ${count} of ${max} of the call "${name}" ${end}`
 }
 
 /** Undefined unless the reason counts the attempts of this call. */

@@ -1,6 +1,6 @@
 /**
- * The stored reason of an operation that is parked because its handler has caught the failure of a step, moved money, and thrown that
- * failure again (../domain/job/step/failures.ts). It names only a step, so it is never encrypted.
+ * The stored reasons of an operation that is parked because its handler has caught the failure of a step, changed something, and thrown
+ * that failure again (../domain/job/step/failures.ts). They name only a step, so they are never encrypted.
  *
  * @module
  */
@@ -14,4 +14,17 @@ export function finalFailureReason(step: string): string {
 
 export function isFinalFailureReason(reason: string | null | undefined): boolean {
   return REASON.test(reason ?? '')
+}
+
+const CHANGED = 'it has changed something after the failure of step'
+const COMPENSATED = /(?:^|: |; )it has changed something after the failure of step "[\w.:/-]+"/
+
+/** @param own - The reason of a call that has parked the operation. It comes first, because a redrive reads it. */
+export function compensatedFailureReason(step: string, own?: string): string {
+  return `${own === undefined ? '' : `${own}; `}${CHANGED} "${step}"`
+}
+
+/** The words of `compensatedFailureReason`, with their separator; undefined for another reason. */
+export function compensatedFailureIn(reason: string | null | undefined): string | undefined {
+  return COMPENSATED.exec(reason ?? '')?.[0]
 }

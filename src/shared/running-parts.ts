@@ -81,6 +81,8 @@ export class Registry {
   readonly workers: Set<() => readonly { readonly name: string; readonly versions: readonly number[] }[]> = new Set()
   /** By kind, in the order of their definitions: the name of its limit, and the numbers of a shared one as text. */
   readonly limits: Map<string, { readonly name: string; readonly numbers: string | undefined }> = new Map()
+  /** By kind, the version whose handler is known to register a compensation before its first step. */
+  readonly compensatingEarly: Map<string, number> = new Map()
   readonly #parts: Set<Entry> = new Set()
   /** The parts whose start has succeeded. */
   readonly #started: Set<Entry> = new Set()

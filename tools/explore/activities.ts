@@ -6,7 +6,7 @@
 
 import { inspect } from 'node:util'
 import { isOfRefundJob } from '../../src/admin/inspection/unaccounted-calls.ts'
-import { type FactFields, MissingDirection } from '../../src/domain/payment/facts.ts'
+import { type FactFields, missingDirection } from '../../src/domain/payment/facts.ts'
 import { type ProviderProfile, providers } from '../../src/domain/provider/index.ts'
 import type { OnceEvent, Part } from '../../src/shared/events/event.ts'
 import type { Span, Tracer } from '../../src/shared/events/tracer.ts'
@@ -105,9 +105,7 @@ export class Activities {
         const { amount, direction } = Object(facts) as FactFields
         // The handler may catch this error, and a job would be retried for ever.
         if (amount !== undefined && direction === undefined)
-          this.#fail(
-            new NoVerdict(`${new MissingDirection(name).message}. The call is never sent.`, { place: place() }),
-          )
+          this.#fail(new NoVerdict(`${missingDirection(name).message}. The call is never sent.`, { place: place() }))
         const how = { mayRepeat: delivery === 'at-least-once', attemptsMax: attemptsMax as number | undefined }
         this.#reached.set(`${id} ${name}`, { storedName, place, ...how, storesErrors: storesErrors(provider) })
         this.#findings.requested(`${id} ${storedName}`, name, request, place)

@@ -15,6 +15,7 @@ import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
 import { asAct } from '../act-event.ts'
 import { checkAct, flagOf } from '../actor-and-reason.ts'
 import { countPlaces } from '../failure-source-lines.ts'
+import { hasCompensatedFailure } from '../operation-advice.ts'
 import { cancel } from '../repair/cancel.ts'
 import { discardMessages, sendBack } from '../repair/quarantine.ts'
 import { redrive } from '../repair/redrive.ts'
@@ -85,6 +86,7 @@ export async function bulk<Tx>(
   let passes = 0
   let redrivenBefore = 0
   let sawRefused = false
+  let hasCompensated = false
   let places: Record<string, number> | undefined
   // The newest row that was counted. Rows that arrive later are left alone, so the act ends.
   let newestMs = 0
@@ -100,6 +102,7 @@ export async function bulk<Tx>(
         const open = matching.filter((row) => act !== 'redrive' || !row.wasRedriven)
         if (passes === 1) {
           sawRefused ||= rows.some((row) => causeOf(shelf, row) === 'refused-call')
+          hasCompensated ||= open.some(({ lastError }) => hasCompensatedFailure({ reason: lastError }))
           places = countPlaces(open, places)
           redrivenBefore += matching.length - open.length
           newestMs = Math.max(newestMs, ...open.map((row) => row.sinceMs))
@@ -130,6 +133,7 @@ export async function bulk<Tx>(
     isWaiting,
     isRefused,
     sawRefused,
+    hasCompensated,
     canUndo,
     resend: options.resend,
     acceptChanged: options.acceptChanged,

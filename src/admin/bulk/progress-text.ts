@@ -6,7 +6,13 @@
 
 import { heldLines } from '../parked-webhook-advice.ts'
 import { LEFT_OUT, MAY_HAVE_PAID, NOT_RERUN, OWN_KEY_STAYS, SKIPPED } from '../refused/notices.ts'
-import { CANCEL_IS_FINAL, CHANGE_ACCEPTED, callsAfterCancel, MESSAGE_REFUSED } from '../repair/notices.ts'
+import {
+  AFTER_COMPENSATION,
+  CANCEL_IS_FINAL,
+  CHANGE_ACCEPTED,
+  callsAfterCancel,
+  MESSAGE_REFUSED,
+} from '../repair/notices.ts'
 import type { PacedReport } from './batch-loop.ts'
 import type { BulkAct, BulkFilter } from './filter.ts'
 
@@ -17,6 +23,8 @@ interface Run {
   readonly isWaiting: boolean
   readonly isRefused: boolean
   readonly sawRefused: boolean
+  /** A matching operation has changed something after the failure of a step. */
+  readonly hasCompensated: boolean
   readonly resend?: boolean | undefined
   readonly acceptChanged?: boolean | undefined
   readonly canUndo: boolean
@@ -46,6 +54,7 @@ export function bulkNotice(report: PacedReport<unknown> & { readonly redrivenBef
   }
   if (run.act === 'cancel' && total > 0) lines.push(callsAfterCancel(run.resend))
   if (run.acceptChanged === true && total > 0) lines.push(CHANGE_ACCEPTED)
+  if (run.act === 'redrive' && run.hasCompensated) lines.push(AFTER_COMPENSATION)
   if (run.act === 'redrive' && run.sawRefused && !run.isRefused) lines.push(LEFT_OUT)
   if (run.isRefused && total > 0) lines.push(MAY_HAVE_PAID, OWN_KEY_STAYS, ...(run.dryRun ? [SKIPPED] : []))
   if (run.dryRun && total > 0) lines.push(...heldLines(run.cause))

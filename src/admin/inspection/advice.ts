@@ -10,8 +10,10 @@ import type { Standstills, StateAdvice } from '../../domain/standstill/standstil
 import { actCommand, command, inFull, type NextStep } from '../next-step.ts'
 import {
   BOUNDED_CALL_STEP,
+  COMPENSATED_FAILURE_STEP,
   callerStep,
   changedStep,
+  hasCompensatedFailure,
   hasOtherCode,
   isParkedByCall,
   isParkedByRefusal,
@@ -199,6 +201,7 @@ function parkedStep(standstills: readonly Standstill[]): NextStep {
     ...changed,
     ...refused,
     ...bounded,
+    ...(reasons.some((reason) => hasCompensatedFailure({ reason: reason ?? null })) ? [COMPENSATED_FAILURE_STEP] : []),
     ...(second ? [secondRefundStep()] : []),
     ...heldSteps(reasons),
   ]

@@ -20,7 +20,7 @@ export const CLOSED = 'The refused job leaves the list, and cannot run again aft
 export const NOT_RERUN = {
   read: 'A caller could read its rejection, and may have acted on it. Check that, then redrive it by its id.',
   halfDone:
-    'A new run would repeat steps that have taken effect. Its compensation may have refunded already, so look at its steps. Settle the rest by hand, then close the job with `account`.',
+    'A new run would repeat steps that have taken effect, or lack what its compensation has given back. That compensation may have refunded already, so look at its steps. Settle the rest by hand, then close the job with `account`.',
   erased: 'Its payload is erased, so it cannot run again. Close the job with `account`.',
   outdated: 'Its key has a newer run, so it cannot run again. Close the job with `account`.',
 } as const

@@ -38,6 +38,8 @@ export const REFUSED: Readonly<
 
 export const EXTRA_CALL: string = `once.admin.resolve got the proof of what may be an additional call, such as a second charge. \`${CLI} list\` shows its key. ${REFUSED.unaccounted}`
 export const NOT_LISTED: string = `No call with this provider key or of this operation waits to be accounted for. ${LIST}`
+export const AFTER_COMPENSATION =
+  'A handler has changed something after the failure of a step. The redrive runs that step after its compensation, and does not take the compensation back.'
 export const CHANGE_ACCEPTED =
   'The new code gets the results of the former requests, even if its amounts differ. An undo does not take that back.'
 export const CALLED_AGAIN =

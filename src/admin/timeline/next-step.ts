@@ -15,9 +15,11 @@ import {
   act,
   BOUNDED_CALL_STEP,
   CANCELLED_STEP,
+  COMPENSATED_FAILURE_STEP,
   callerStep,
   changedStep,
   expiredStep,
+  hasCompensatedFailure,
   hasOtherCode,
   isKept,
   isParkedByCall,
@@ -97,6 +99,7 @@ function steps(operation: LinkedOperation, job: JobRecord, why: WhyWaiting | und
   }
   if (job.state === 'parked' && isParkedByRefusal(job)) next.push(['needsCare', REFUSED_CALL_STEP])
   if (isParkedByCall(job)) next.push(['needsCare', BOUNDED_CALL_STEP])
+  if (dueInMs === null && hasCompensatedFailure(job)) next.push(['needsCare', COMPENSATED_FAILURE_STEP])
   if (hasOtherCode(job)) next.push(['hasOtherCode', changedStep(id)])
   if (needsCaller(job)) next.push(['needsCaller', callerStep([job], id)])
   if (why !== undefined) next.push(dueStep(noun, why, nowMs))

@@ -37,6 +37,8 @@ export interface Cancel {
   readonly dryRun?: boolean | undefined
   /** Makes the handler's keyed calls in doubt `unknown`, so that they are not repeated. Also if the operation is cancelled already. */
   readonly withholds?: boolean | undefined
+  /** As in `Registry`. It reaches the jobs that were started before their kind had `whenCancelled`. */
+  readonly compensatingEarly?: ReadonlyMap<string, number> | undefined
 }
 
 /**
@@ -78,7 +80,8 @@ function decideForRuns({ jobs }: View, cancel: Cancel): Decision<{ answers: Canc
   }
 }
 
-function decideCancel(job: JobView, { outcome, act, withholds, dryRun }: Cancel): Decision<CancelAnswer> {
+function decideCancel(job: JobView, cancel: Cancel): Decision<CancelAnswer> {
+  const { outcome, act, withholds, dryRun, compensatingEarly } = cancel
   const { id, state } = job
   if (job.isExpired && job.refused === null) return { answer: 'notFound' }
   if (hasOutcome(job)) {
@@ -86,7 +89,8 @@ function decideCancel(job: JobView, { outcome, act, withholds, dryRun }: Cancel)
     return job.refused === null ? { answer } : { answer, ...closed(job, act) }
   }
   const cancelEntry = audited(act, 'operation.cancel', id, { operation: state })
-  if (!isCancelled(job) && !mayCompensate(job)) {
+  const isOfEarlyKind = compensatingEarly?.get(job.kind ?? '') === job.version
+  if (!isCancelled(job) && !mayCompensate(job) && !isOfEarlyKind) {
     return { answer: 'cancelled', jobs: [{ id, writes: endAtOnce(outcome) }], audit: cancelEntry }
   }
   // A repeated cancel revokes no lease, and the owner has read its steps.

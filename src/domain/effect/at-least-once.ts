@@ -71,7 +71,10 @@ export async function repeatEffect<Request, Result>(
     if (!applied && SPOILS_KEY.has(failure.kind)) {
       generation += 1
       // Every owner begins with the first key, and a pause may end this one. So each passes one more spoiled key without a pause.
-      if (generation < held.lease.fence) continue
+      if (generation < held.lease.fence) {
+        await held.gate?.takeTurn()
+        continue
+      }
     }
     await shareRetryAfter(port, name, answer)
     await retryPolicy.rest(name, answer)

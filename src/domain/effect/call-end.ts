@@ -9,9 +9,11 @@ import { isOnceError } from '../../shared/errors.ts'
 import { memberOf } from '../../shared/unknown-values.ts'
 import { certainDeclineOf } from '../payment/declined-result.ts'
 import { afterEarlierRequests } from '../provider/earlier-requests.ts'
-import { refuseFailed } from '../provider/fetch-response.ts'
+import { chainOf } from '../provider/error-members.ts'
+import { contentOf, isFetched, refuseFailed } from '../provider/fetch-response.ts'
 import { type Classified, classifyFailure, isAnswerKind, readBodyOf } from '../provider/index.ts'
 import { isNetworkCode } from '../provider/network-failure.ts'
+import type { KeyWatch } from './key-use.ts'
 import type { CallContext } from './options.ts'
 import { type CallFailure, hasTimedOut, isProviderOutage } from './outage.ts'
 import { noteReceiverFailure } from './receivers.ts'
@@ -19,6 +21,9 @@ import { type ReturnedFailure, returnedFailureOf } from './returned-failure.ts'
 import { SentRequests } from './sent-requests.ts'
 import type { EffectSettings } from './settings.ts'
 import { type Caller, reportClassify } from './warnings.ts'
+
+/** The value of a call that has happened, and has then failed to parse an empty or plain response. */
+export const NO_CONTENT: unique symbol = Symbol('no content')
 
 export type CallEnd = SuccessfulCall | FailedCall
 
@@ -31,7 +36,7 @@ export interface SuccessfulCall {
 
 export interface FailedCall extends CallFailure {
   readonly kind: 'failed'
-  /** It has timed out, or failed after a 2xx. So the provider has probably done the work, and bills it. */
+  /** It has timed out, got no response, or failed after a 2xx. So the provider has probably done the work, and bills it. */
   readonly isPaid: boolean
 }
 
@@ -46,11 +51,15 @@ export class Call<Request, Result> {
     this.#settings = settings
   }
 
-  async run(request: Request, context: CallContext): Promise<CallEnd> {
+  async run(request: Request, context: CallContext, keyWatch?: KeyWatch): Promise<CallEnd> {
+    const { call, readsResponse } = this.#settings
     let value: unknown
     try {
-      value = await refuseFailed(await this.#requests.watch(() => this.#settings.call(request, context)))
+      const given = keyWatch?.watched(context) ?? context
+      value = await refuseFailed(await this.#requests.watch(() => call(request, given), keyWatch))
+      if (readsResponse && isFetched(value)) value = await contentOf(value)
     } catch (error) {
+      if (isSyntaxError(error) && this.#requests.endsWithPlainSuccess) return { kind: 'result', value: NO_CONTENT }
       await readBodyOf(error)
       return this.failed(error)
     }
@@ -67,7 +76,11 @@ export class Call<Request, Result> {
     const kind = this.#askClassify(error)
     const { lastKind: _, ...facts } = failure
     const { receiver } = this.#settings
-    const call: CallFailure = { failure: kind === undefined ? failure : { ...facts, kind, decides: 'attempt' }, error }
+    const call: CallFailure = {
+      failure: kind === undefined ? failure : { ...facts, kind, decides: 'attempt' },
+      error,
+      isUnanswered: this.#requests.isUnanswered(failure.status),
+    }
     return {
       kind: 'failed',
       ...call,
@@ -79,6 +92,7 @@ export class Call<Request, Result> {
   #isPaid(call: CallFailure): boolean {
     const { kind, status, codes } = call.failure
     if (kind !== 'ambiguous' && kind !== 'applied') return false
+    if (call.isUnanswered === true) return true
     if (status !== undefined) return status < 300
     if (hasTimedOut(call)) return !this.#requests.areTurnedAway
     // The 2xx may have been that of a token, before a connection of another protocol broke.
@@ -128,4 +142,11 @@ export class Call<Request, Result> {
 function isSilent(failure: Classified, error: unknown): boolean {
   const isUnexplained = failure.kind === 'ambiguous' && failure.status === undefined
   return isUnexplained && !isOnceError(error) && !isProviderOutage({ failure, error })
+}
+
+/** By its name, because an error of `fetch` comes from another realm under Jest. node-fetch has an error of its own. */
+function isSyntaxError(thrown: unknown): boolean {
+  return chainOf(thrown).some(
+    (error) => memberOf(error, 'name') === 'SyntaxError' || memberOf(error, 'type') === 'invalid-json',
+  )
 }

@@ -12,6 +12,8 @@ import type { FailingReceivers } from './receivers.ts'
 export interface CallFailure {
   readonly failure: Classified
   readonly error: unknown
+  /** As in ./sent-requests.ts. */
+  readonly isUnanswered?: boolean | undefined
   /** Set if a tenant's own server has failed. */
   readonly receivers?: FailingReceivers | undefined
 }
@@ -24,7 +26,7 @@ const TIMEOUT_CODE = /^TOO_BUSY$|^ECONNABORTED$|TIMED?OUT$/
 
 /** Whether the provider does not accept our credentials. In SMTP that is a 5xx which is not about the mail. */
 export function isDenied({ kind, status, codes }: Classified): boolean {
-  return DENIED.has(status) || (kind === 'transient' && codes[0]?.startsWith('SMTP_5') === true)
+  return DENIED.has(status) || (kind === 'transient' && /^(SMTP_5|EAUTH$)/.test(codes[0] ?? ''))
 }
 
 export function isProviderOutage(call: CallFailure): boolean {

@@ -48,7 +48,8 @@ export class RetryPolicy {
   /** Pauses before the next attempt. @throws {Suspended} if that attempt is left to a later owner. */
   async rest(name: string, call: FailedCall): Promise<void> {
     const { held } = this.#port
-    const { pausesMax, signal } = held
+    const { pausesMax, signal, gate } = held
+    const turnMs = gate?.everyMs ?? 0
     this.#failures += 1
     // A call that its owner has aborted says nothing about the provider.
     const isOutage = !signal.aborted && isProviderOutage(call)
@@ -57,10 +58,15 @@ export class RetryPolicy {
     const waitMs = Math.max(call.failure.retryAfterMs ?? 0, backoffMs(this.#failures, backoff))
     const freesSlot = sparesSlot && (waitMs > SLOT_PAUSE_MAX_MS || this.#failures > pausesMax || hasTimedOut(call))
     const isPaid = this.#boundsPaid && call.isPaid && (!signal.aborted || hasReason(signal.reason, 'timedOut'))
-    if (isPaid) this.#paid = { name, count: (this.#paid?.count ?? 0) + 1, hasTimedOut: hasTimedOut(call) }
+    if (isPaid) this.#paid = { name, count: (this.#paid?.count ?? 0) + 1, end: paidEndOf(call) }
     // A caller may not come back, so it retries at once while it knows that no earlier owner has used up the bound.
-    const isLeft = freesSlot || (isPaid && (held.isOfWorker || held.lease.fence > 1n || signal.aborted))
-    if (!isLeft && this.#attempts < ATTEMPTS_MAX && this.lasts(waitMs)) return await this.wait(waitMs)
+    const leavesPaid = isPaid && (held.isOfWorker || held.lease.fence > 1n || signal.aborted)
+    // A rate counts claims, so the next claim makes the repeat. An owner that cannot leave it to one takes the turn itself.
+    const isLeft = freesSlot || leavesPaid || (turnMs > 0 && held.isOfWorker)
+    if (!isLeft && this.#attempts < ATTEMPTS_MAX && this.lasts(Math.max(waitMs, turnMs))) {
+      await gate?.takeTurn()
+      return await this.wait(Math.max(waitMs, turnMs))
+    }
     if (this.#paid !== undefined) (held.paid ??= []).push(this.#paid)
     const facts = { cause: call.error, isOutage, atReceiver: call.receivers === 'one' }
     throw new Suspended(name, 'processing', waitMs, failureReason(call), facts)
@@ -89,4 +95,9 @@ export function askAgainInMs(ageMs: number): number {
 function failureReason({ failure }: FailedCall): string {
   const status = failure.status === undefined ? '' : ` ${failure.status}`
   return `${failure.kind}${status}${failure.codes.length === 0 ? '' : ` ${failure.codes.slice(0, 3).join(' ')}`}`
+}
+
+function paidEndOf(call: FailedCall): PaidAttempts['end'] {
+  if (hasTimedOut(call)) return 'timed out'
+  return call.isUnanswered === true ? 'got no response' : 'failed after a 2xx'
 }

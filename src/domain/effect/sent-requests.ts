@@ -1,5 +1,5 @@
 /**
- * Sent requests: the requests that one call sends with `fetch` or `node:http`, as their diagnostics channels report them.
+ * Sent requests: what the requests of one call show, if it sends them with `fetch` or `node:http`.
  *
  * Clients follow redirects and retry, often without a trace in their errors. Some count both there
  * (../provider/earlier-requests.ts).
@@ -8,47 +8,89 @@
  */
 
 import type { EarlierRequests } from '../provider/earlier-requests.ts'
-import type { AnswerHeaders, ProviderAnswer } from '../provider/index.ts'
+import { isPlainText } from '../provider/fetch-response.ts'
+import type { ProviderAnswer } from '../provider/index.ts'
 import { runStep, stepAround } from '../transaction/current-work.ts'
+import { KeySearch } from './key-search.ts'
+import { byName, type Sent, subscribeToRequests } from './request-channels.ts'
 
-interface Sent {
-  readonly target: string
-  readonly isSafe: boolean
-  hasLeft: boolean
-  /** Of undici or of `node:http`. */
-  response?: { readonly statusCode: number; readonly headers: AnswerHeaders | unknown[]; readonly complete?: boolean }
-  /** Stands for `complete`, which undici's response lacks. */
-  hasEnded?: true
+/** The key of a `keyed` call, which its requests are searched for. */
+export interface SoughtKey {
+  readonly key: string
+  /** Gets `lacksKey` whenever a request has been read. */
+  searched(lacksKey: boolean): void
 }
 
-interface Message {
-  readonly request: {
-    readonly method: string
-    readonly path: string
-    /** undici has the origin, and `node:http` the methods. */
-    readonly origin?: unknown
-    getHeader?(name: string): unknown
-    once?(event: 'finish', listener: () => void): void
-  }
-  readonly response: NonNullable<Sent['response']>
-}
-
-const SAFE_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS'])
 const REQUEST_TIMEOUT = 408
+/** A gateway has stopped waiting for the provider, which may still work. 524 is Cloudflare's. */
+const GATEWAY_TIMEOUTS: ReadonlySet<number> = new Set([504, 524])
+/** The last part of the path at which services hand out access tokens. */
+const FOR_TOKEN = /^[^?]*\/(o?auth2?|authenticat\w+|log-?in|sign-?in|[\w-]*tokens?)\/?(\?|$)/i
 
 export class SentRequests {
   static #isSubscribed = false
   readonly #all: Sent[] = []
   /** A timer or a socket that the call has created keeps its async context after the call has ended. */
   #isOver = false
+  #sought: SoughtKey | undefined
 
-  async watch<T>(call: () => T): Promise<Awaited<T>> {
+  async watch<T>(call: () => T, sought?: SoughtKey): Promise<Awaited<T>> {
     if (!SentRequests.#isSubscribed) SentRequests.#subscribe()
+    this.#sought = sought
     try {
       return await runStep(this, call)
     } finally {
       this.#isOver = true
     }
+  }
+
+  add(target: string, isSafe: boolean): Sent {
+    const search = isSafe || this.#sought === undefined ? undefined : new KeySearch(this.#sought.key)
+    const sent = { target, isSafe, hasLeft: false, search }
+    this.#all.push(sent)
+    if (this.#all.length > 1) this.searched()
+    return sent
+  }
+
+  searched(): void {
+    this.#sought?.searched(this.#lacksKey)
+  }
+
+  /** Unsafe requests were sent, and certainly none of them has the key. */
+  get #lacksKey(): boolean {
+    const acts = this.#acts
+    return acts.length > 0 && acts.every(({ search }) => search?.isWhole === true && !search.mayHaveKey)
+  }
+
+  /** The unsafe requests, apart from those for a token. */
+  get #acts(): Sent[] {
+    return this.#all.filter((sent) => !sent.isSafe && !asksForToken(sent))
+  }
+
+  /**
+   * The last request has left, and the provider itself has not answered it. So it may still be working, and bill that.
+   *
+   * @param reported - The status in the call's error.
+   */
+  isUnanswered(reported: number | undefined): boolean {
+    const last = this.#all.at(-1)
+    const status = last?.response?.statusCode ?? reported
+    return last?.hasLeft === true && !asksForToken(last) && (status === undefined || GATEWAY_TIMEOUTS.has(status))
+  }
+
+  /** The last request is the only unsafe one, and has got a whole 2xx that is empty or plain text. A repeat would get the same. */
+  get endsWithPlainSuccess(): boolean {
+    const [act] = this.#acts
+    if (act?.response === undefined || act !== this.#all.at(-1) || !this.endsWithSuccess || isCutSuccess(act))
+      return false
+    const {
+      'content-type': type = '',
+      'content-length': length,
+      'content-encoding': coding,
+    } = byName(act.response.headers)
+    if (length === '0' || act.response.statusCode === 204) return true
+    const start = coding === undefined ? act.bodyStart : undefined
+    return start === undefined ? !/json|html|xml|event-stream/i.test(type) : isPlainText(start, type)
   }
 
   /** A request to another target, such as one for a token, is no attempt of this call. */
@@ -91,36 +133,20 @@ export class SentRequests {
     const first = this.#all.find(({ isSafe }) => !isSafe)
     if (first?.response === undefined || first !== this.#all.at(-1)) return undefined
     const { statusCode: status, headers } = first.response
-    return status < 400 ? undefined : { status, headers: Array.isArray(headers) ? byName(headers) : headers }
+    return status < 400 ? undefined : { status, headers: byName(headers) }
   }
 
   static #subscribe(): void {
     SentRequests.#isSubscribed = true
-    const byRequest = new WeakMap<object, Sent>()
-    const { subscribe } = process.getBuiltinModule('node:diagnostics_channel')
-    const on = (channel: string, change: (message: Message) => Partial<Sent>) =>
-      subscribe(channel, (message) =>
-        Object.assign(byRequest.get((message as Message).request) ?? {}, change(message as Message)),
-      )
-    const begin = (message: unknown) => {
-      const { request } = message as Message
+    subscribeToRequests(() => {
       const call = stepAround(SentRequests)
-      // A CONNECT only opens the tunnel through a proxy.
-      if (call === undefined || call.#isOver || request.method === 'CONNECT' || byRequest.has(request)) return
-      const target = `${String(request.origin ?? request.getHeader?.('host'))}${request.path}`
-      const sent = { target, isSafe: SAFE_METHODS.has(request.method), hasLeft: false }
-      call.#all.push(sent)
-      byRequest.set(request, sent)
-      request.once?.('finish', () => (sent.hasLeft = true))
-    }
-    // Only these channels run in the caller's async context.
-    for (const channel of ['undici:request:create', 'http.client.request.created', 'http.client.request.start'])
-      subscribe(channel, begin)
-    on('undici:client:sendHeaders', () => ({ hasLeft: true }))
-    on('undici:request:trailers', () => ({ hasEnded: true }))
-    for (const channel of ['undici:request:headers', 'http.client.response.finish'])
-      on(channel, ({ response }) => ({ hasLeft: true, response }))
+      return call === undefined || call.#isOver ? undefined : call
+    })
   }
+}
+
+function asksForToken({ target, search }: Sent): boolean {
+  return search?.asksForToken === true || FOR_TOKEN.test(target)
 }
 
 function mayHaveTakenEffect(sent: Sent): boolean {
@@ -131,9 +157,4 @@ function mayHaveTakenEffect(sent: Sent): boolean {
 /** A 2xx whose body has broken off or stalls. Some clients retry it. */
 function isCutSuccess({ response, hasEnded }: Sent): boolean {
   return response !== undefined && response.statusCode < 300 && (response.complete ?? hasEnded) !== true
-}
-
-/** undici lists names and values in turn, as bytes. */
-function byName(list: readonly unknown[]): AnswerHeaders {
-  return Object.fromEntries(list.flatMap((name, at) => (at % 2 === 0 ? [[String(name), String(list[at + 1])]] : [])))
 }

@@ -32,6 +32,10 @@ interface Effect {
 }
 
 const TOO_MANY_REQUESTS = 429
+/** The default of undici's `headersTimeout` and `bodyTimeout`. */
+const FETCH_LIMIT_MS = 300_000
+const FETCH_LIMIT =
+  'fetch gives up after five minutes of silence (headersTimeout), so stream a longer answer or pass a dispatcher'
 /** Effects whose recovery is awaited. Names may contain ids, so there can be any number of them. */
 const FAILING_MAX = 100
 
@@ -65,7 +69,7 @@ function outageOf(reporter: Reporter, { name }: Effect, code: string): string {
   return code === first ? name : `${name} ${code}`
 }
 
-function cureOf({ failure, error, receivers }: CallFailure): string {
+function cureOf({ failure, error, receivers, isUnanswered }: CallFailure): string {
   const { kind, status, codes } = failure
   if (codes.includes('PRIVATE_ADDRESS')) return 'If the receiver belongs in your own network, set publicOnly: false'
   if (receivers === 'one') return "The receiver's owner has to mend that; a job retries the call meanwhile"
@@ -74,15 +78,15 @@ function cureOf({ failure, error, receivers }: CallFailure): string {
   if (status === TOO_MANY_REQUESTS) return 'Lower the concurrency, or ask the provider for a higher limit'
   if (kind === 'mismatch') return 'The provider knows its key with other data: send only the stored request in call'
   if (status !== undefined) return 'Check the status of the provider'
+  if (isUnanswered === true) return `Check the provider, and the time limit of your client. ${FETCH_LIMIT}`
   // By its name, because an error of `fetch` comes from another realm under Jest.
-  if ((error as Partial<Error> | null | undefined)?.name === 'SyntaxError') {
-    return 'The response may not be JSON, like a plain "OK". If you need no result, end call with `return response.ok ? null : response`'
-  }
+  if ((error as Partial<Error> | null | undefined)?.name === 'SyntaxError')
+    return 'The response may not be JSON. If you need no result, end call with `return response.ok ? null : response`'
   return codes.length > 0 ? 'Check the address of the provider, and that it is up' : 'Check the code of call'
 }
 
 export function reportKeyUnused(caller: Caller, effect: Effect, kind = ''): void {
-  const cause = `The call of ${named(caller, effect)} is 'keyed', but has not read idempotencyKey, so it is not repeated after a lost response, and needs reconcile or a person`
+  const cause = `The call of ${named(caller, effect)} is 'keyed', but has not read idempotencyKey, or has sent its requests without it. So it is not repeated after a lost response, and needs reconcile or a person`
   const next =
     "Send idempotencyKey, or give the key that you send as the option key. If the provider takes no keys, choose the delivery 'at-least-once' or 'at-most-once'"
   caller.reporter.report('effect-key-unused', `${cause}. ${next}`, `${kind} ${effect.name}`, factsOf(caller, effect))
@@ -110,7 +114,8 @@ export function reportSuccess({ reporter }: Caller, { name }: Effect): void {
 export function reportSlow(caller: Caller, effect: Effect, callback: 'call' | 'reconcile'): void {
   const cause = `The provider has not answered the ${callback} of ${named(caller, effect)} for ${effect.warnAfterMs} ms`
   const next = 'Check the provider, or raise warnAfterMs of the effect if this is normal'
-  const limit = `it is given up after ${effect.timeoutMs} ms (timeoutMs)`
+  const ofFetch = effect.timeoutMs > FETCH_LIMIT_MS ? `. But ${FETCH_LIMIT}` : ''
+  const limit = `it is given up after ${effect.timeoutMs} ms (timeoutMs)${ofFetch}`
   caller.reporter.failed('provider-slow', `${cause}; ${limit}. ${next}`, effect.name, factsOf(caller, effect))
 }
 

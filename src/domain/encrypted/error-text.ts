@@ -12,8 +12,8 @@ import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, encryptText, hasKeyOf, isEncrypted, keyNameOf, opens } from '../../encryption/text.ts'
 import { bareCallReason } from '../../shared/call-reasons.ts'
 import { ERRORS } from '../../shared/errors.ts'
-import { isFinalFailureReason } from '../../shared/final-failure-reason.ts'
 import { bareRefusal } from '../../shared/refused-reason.ts'
+import { compensatedFailureIn, isFinalFailureReason } from '../../shared/rethrown-failure-reasons.ts'
 import { detailsIn, failureText, summaryIn } from '../stored/failure-text.ts'
 
 const PLACE = 'error'
@@ -41,8 +41,9 @@ export function revealedDetails(text: string | null | undefined, ring: KeyRing |
 export function encryptedReason(reason: string, ring: KeyRing): string {
   // A process without the keys has to keep refused work out of a bulk redrive.
   const bare = bareRefusal(reason) ?? bareCallReason(reason)
-  if (bare !== undefined) return bare
-  if (isFinalFailureReason(reason)) return reason
+  const compensated = compensatedFailureIn(reason)
+  if (bare !== undefined) return bare + (compensated ?? '')
+  if (isFinalFailureReason(reason) || compensated !== undefined) return reason
   // A character that is cut in two would grow to the three bytes of U+FFFD.
   return encryptedError(
     Buffer.from(reason)

@@ -27,8 +27,8 @@ export interface KindLimit<Payload = unknown> {
    * Most attempts that begin in any second, evenly spaced; 0.01 to 10_000.
    *
    * @remarks
-   * Claims are 1,060 / `perSecond` milliseconds apart, and idle time allows no burst later. Retries count, and so do jobs that continue
-   * after a wait.
+   * Claims are 1,060 / `perSecond` milliseconds apart, and idle time allows no burst later. Each repeat of a call counts, and so do
+   * retries and jobs that continue after a wait.
    */
   readonly perSecond?: number | undefined
   /**
@@ -152,9 +152,13 @@ export function controlOfLimit(kind: string, { name }: KindLimit): string {
 }
 
 export function claimLimit(kind: string, versions: readonly number[], limit: KindLimit): ClaimLimit {
-  const { perSecond, concurrency, perScope } = limit
-  const everyMs = perSecond === undefined ? 0 : WINDOW_MS / perSecond
-  return { name: controlOfLimit(kind, limit), versions, concurrency, perScope, everyMs }
+  const { concurrency, perScope } = limit
+  return { name: controlOfLimit(kind, limit), versions, concurrency, perScope, everyMs: turnMs(limit) }
+}
+
+/** 0 without a rate. */
+export function turnMs({ perSecond }: KindLimit): number {
+  return perSecond === undefined ? 0 : WINDOW_MS / perSecond
 }
 
 /**

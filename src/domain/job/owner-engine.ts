@@ -49,6 +49,7 @@ export interface OwnerStore<Tx> extends Pick<Store<Tx>, 'operations' | 'outbox'>
     // The published types lack these.
     | Extract<keyof JobStore<Tx>, 'left' | 'refused' | 'endDoubt' | 'families'>
     | 'history'
+    | 'databaseName'
   >
 }
 
@@ -81,6 +82,7 @@ function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): O
     effect: (reference) => jobs.effect(reference),
     endDoubt: async (lease, slept) => (await jobs.endDoubt?.(lease, slept)) ?? 'kept',
     history: (id) => jobs.history(id),
+    databaseName: () => jobs.databaseName(),
     find: (id) => jobs.find(id),
     claim: (job, leaseMs) => jobs.claim(job, leaseMs),
     takeOver: (job) => jobs.takeOver(job),

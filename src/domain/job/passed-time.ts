@@ -1,5 +1,5 @@
 /**
- * Passed time: the test helper `passTime` ages jobs and leaves `Date.now()` alone. So a date has to come nearer by the time that its
+ * Passed time: the test helper `passTime` ages jobs and leaves the database's clock alone. So a date has to come nearer by the time that its
  * job has passed. Outside of tests nothing is noted here.
  *
  * @module

@@ -8,8 +8,8 @@ import type { ClaimableKind, Release } from '../../contracts/store/job/job-store
 import { bareCallReason } from '../../shared/call-reasons.ts'
 import { commandOf, LIST } from '../../shared/cli-command.ts'
 import { causeOf } from '../../shared/error-text.ts'
-import { isFinalFailureReason } from '../../shared/final-failure-reason.ts'
 import type { Reporter } from '../../shared/reporter.ts'
+import { compensatedFailureIn, isFinalFailureReason } from '../../shared/rethrown-failure-reasons.ts'
 import { controlName } from '../claim/limits.ts'
 import { EffectRefused, isGivenUp, type RefusedEffect } from '../effect/refused-error.ts'
 import { Suspended } from '../effect/suspended.ts'
@@ -18,7 +18,7 @@ import { LeftToCaller } from '../operation/unfinished-request-data.ts'
 import { factsOf, named, type Subject } from '../operation/warning-subject.ts'
 import { statusAndCodes, thrownWords } from '../provider/failure-text.ts'
 import { TooManySteps } from './step/too-many-steps.ts'
-import { isUnstorableMemo } from './step/unstorable-memo.ts'
+import { isUnstorableResult } from './step/unstorable-result.ts'
 
 const NOT_APPLIED =
   '--not-applied instead of --found allows a second call: use it only if the first did not happen and can no longer arrive'
@@ -35,12 +35,14 @@ export function reportWaiting(
   if (state === 'unknown' && cause instanceof Suspended) reportUnknown(reporter, subject, cause)
   const hasGivenUp = failed && dueInMs === null && !(cause instanceof LeftToCaller)
   if (state !== 'parked' && !hasGivenUp) return
-  if (isGivenBack(cause)) {
-    const message = `${named(subject)} is parked, because ${cause.message}. ${LIST} says what to check before a redrive`
+  const isCompensated = compensatedFailureIn(release.reason) !== undefined
+  if (isGivenBack(cause) || (isCompensated && state === 'parked')) {
+    const why = isGivenBack(cause) ? cause.message : `${release.reason}, and has thrown that error again`
+    const message = `${named(subject)} is parked, because ${why}. ${LIST} says what to check before a redrive`
     reporter.failed('job-parked', message, `${subject.kind} ${release.reason}`, factsOf(subject, cause))
     return
   }
-  const why = isFinalFailureReason(release.reason) ? String(release.reason) : whyStopped(cause, release)
+  const why = isCompensated || isFinalFailureReason(release.reason) ? release.reason : whyStopped(cause, release)
   if (state === 'parked') reportParked(reporter, subject, why + advice, cause)
   else reportGivenUp(reporter, subject, why, cause)
 }
@@ -48,7 +50,7 @@ export function reportWaiting(
 function whyStopped(cause: unknown, { reason }: Release): string {
   if (isGivenUp(cause)) return `its handler has not caught this: ${cause.message}`
   if (bareCallReason(reason) !== undefined) return `${reason}, and the provider may have billed each attempt`
-  if (isUnstorableMemo(cause)) return `op.memo cannot store its value: ${thrownWords(cause)}`
+  if (isUnstorableResult(cause)) return `its result, or that of op.memo, cannot be stored: ${thrownWords(cause)}`
   if (cause instanceof EffectRefused) return refusalWords({ effect: cause.effect, ...cause.refusal })
   if (cause instanceof TooManySteps) return cause.message
   const limit = cause instanceof Suspended && cause.isOutage ? ' or waited 12 hours for its provider' : ''

@@ -8,6 +8,10 @@ export interface CallGate {
   readonly kind: string
   /** As in `KindControls`. */
   isPaused(claimedMs?: number): Promise<boolean>
+  /** The time between two turns of its rate; 0 without one. */
+  readonly everyMs: number
+  /** Uses up the next turn. Never rejects. */
+  takeTurn(): Promise<void>
   /** The error that gives the job back without a failure. */
   paused(): Error
   /**

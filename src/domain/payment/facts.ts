@@ -4,7 +4,7 @@
  * @module
  */
 
-import { inOwnWords } from '../../shared/error-name.ts'
+import { MissingDeclaration } from '../../shared/missing-declaration.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
 
 export interface FactFields {
@@ -61,12 +61,9 @@ export function encodeFacts(where: string, facts: CallFacts): string {
   return JSON.stringify(stored)
 }
 
-/** It is thrown before the call is sent. The operation is retried until its code declares the direction. */
-export class MissingDirection extends TypeError {
-  constructor(name: string) {
-    super(`op.effect("${name}") has facts.amount, so it needs facts.direction: in | out | refund | reversal`)
-    inOwnWords(this)
-  }
+export function missingDirection(name: string): MissingDeclaration {
+  const needs = 'facts.direction: in | out | refund | reversal'
+  return new MissingDeclaration(`op.effect("${name}") has facts.amount, so it needs ${needs}`)
 }
 
 /** @param facts - The stored form. */

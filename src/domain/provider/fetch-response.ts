@@ -1,8 +1,8 @@
 /**
  * Fetch response: a Response of `fetch`, returned by a call as it is.
  *
- * `fetch` resolves for every status, even for a declined card; and JSON makes `{}` of its Response. Neither may be
- * taken for a result.
+ * `fetch` resolves for every status, even for a declined card; and JSON makes `{}` of its Response. Only the content of a successful one
+ * is a result.
  *
  * @module
  */
@@ -27,6 +27,27 @@ export function isFetched(value: unknown): value is Fetched {
     typeof readMember(value, 'text') === 'function' &&
     typeof readMember(readMember(value, 'headers'), 'get') === 'function'
   )
+}
+
+/**
+ * The JSON or the plain text of a successful Response; undefined if it is empty. For anything else, such as a page, it returns the
+ * Response, which cannot be stored. Rejects if the body breaks off.
+ */
+export async function contentOf(response: Fetched): Promise<unknown> {
+  if (response.bodyUsed === true) return response
+  const text = await response.text()
+  if (text.trim() === '') return undefined
+  try {
+    return JSON.parse(text)
+  } catch {
+    const isPlain = isPlainText(text, response.headers.get('content-type') ?? '') && !/[\0\ufffd]/.test(text)
+    return isPlain ? text : response
+  }
+}
+
+/** By the start of a body, because services send a plain "ok" as `text/html` or as JSON too. */
+export function isPlainText(start: string, type: string): boolean {
+  return !/^\s*[<{["]/.test(start) && !/event-stream/i.test(type)
 }
 
 /** Whether `keep` has looked for fields of the content on an unread Response, as in `({ id }) => ({ id })`. */

@@ -88,13 +88,13 @@ test('records under each name from before table file 0015 are found, also by a r
   )
   // This release writes the earlier records here, and needs a function and columns of later table files.
   await pool.query(`alter table ${schema}.operation add member_digests bytea, add links text`)
-  await pool.query(`create function ${schema}.sees_operations() returns boolean language sql as 'select true'`)
+  await pool.query(`create function ${schema}.sees_records() returns boolean language sql as 'select true'`)
   const store = postgres(pool, { schema })
   const earlier = { store: { ...store, routes: undefined } }
   const before = await release('/orders/:id', earlier)
   const payments = [await before.pay('key-k'), await (await release('/orders/:no', earlier)).pay('key-l')]
   await pool.query(
-    `drop function ${schema}.sees_operations(); alter table ${schema}.operation drop member_digests, drop links`,
+    `drop function ${schema}.sees_records(); alter table ${schema}.operation drop member_digests, drop links`,
   )
   await store.migrate()
   const after = await release('/orders/:orderId', { store })

@@ -12,7 +12,7 @@ import {
   type JobRecord,
   type JobSummary,
 } from '../../../src/contracts/store/job/job-store.ts'
-import type { OverdueKind } from '../../../src/contracts/store/job/overdue.ts'
+import type { DoubtScan, OverdueKind, Scanned } from '../../../src/contracts/store/job/overdue.ts'
 import { isGivenUp } from '../../../src/domain/job/finish/given-up.ts'
 import { keyInPayload } from '../../../src/domain/job/key-in-payload.ts'
 import { isInDoubt } from '../../../src/domain/stored/call-doubt.ts'
@@ -83,6 +83,18 @@ export class MemoryJobOperator implements Unaccounted {
       if (overdueMs >= (oldest.get(name)?.overdueMs ?? 0)) oldest.set(name, { kind, version, overdueMs })
     }
     return [...oldest.values()]
+  }
+
+  async moveDoubtAhead({ kind, version, afterMs, overdueMs }: DoubtScan): Promise<Scanned> {
+    const { records, locked, now } = this.#table
+    for (const job of records.jobs()) {
+      const { dueAtMs, steps } = job
+      if (job.kind !== kind || job.version !== version || locked.has(job.id)) continue
+      const hasDoubt = steps.values().some(({ state, effect }) => isInDoubt(state, effect?.looks))
+      if (hasDoubt && dueAtMs !== null && dueAtMs > afterMs && dueAtMs <= now)
+        this.#table.put({ ...job, dueAtMs: Math.min(dueAtMs, now - overdueMs) })
+    }
+    return { nowMs: now, cutAtMs: undefined }
   }
 
   async lastEnds(ids: readonly string[]): Promise<ReadonlyMap<string, string>> {

@@ -73,7 +73,7 @@ function jobViewOf(
     startedAtMs: createdAtMs,
     owner: { token, fence: Number(fence), claims, failures, isHeld, isDue },
     mayHaveSteps: (job?.steps.size ?? 0) > 0,
-    compensatesEarly: job?.compensatesEarly === true,
+    compensatesEarly: job?.compensatesEarly === true || job?.run?.compensates === true,
     steps: [...(job?.steps.values() ?? [])].filter(isAsked).map(stepViewOf),
     refused:
       listing === undefined

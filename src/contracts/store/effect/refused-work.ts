@@ -9,7 +9,7 @@
 /**
  * - `unread`: it can run again.
  * - `read`: the same, but a caller could read the rejection, and may have acted on it.
- * - `half-done`: a new run would repeat earlier steps.
+ * - `half-done`: a new run would repeat earlier steps, or lack what a compensation has given back.
  */
 export type RefusedState = 'unread' | 'read' | 'half-done'
 

@@ -18,6 +18,7 @@
  * - `sibling`: the call or transaction ended after the handler had given up on it, as in `Promise.all`.
  * - `changed`: the code had another request for the call when it compensated it or searched for it. Check the result.
  * - `partial`: by their `facts`, the refunds add up to less than the payment.
+ * - `repaid`: later steps have returned as much as the call has moved, so its `undo` has not refunded it.
  * - `children`: the step has started child jobs, and some have succeeded without an `undo`, or may still run.
  * - `signal`: the job took a signal, and ended before its handler had acted on it or compensated it. Also after a success.
  * - `open`: the operation has succeeded, and has booked a payment that was still open without reading its status.
@@ -32,6 +33,7 @@ export type LeftCause =
   | 'sibling'
   | 'changed'
   | 'partial'
+  | 'repaid'
   | 'children'
   | 'signal'
   | 'open'

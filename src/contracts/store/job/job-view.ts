@@ -69,7 +69,7 @@ export interface JobView {
   readonly owner: OwnerView
   /** Also true if a step is committing, or if the snapshot may lack one. */
   readonly mayHaveSteps: boolean
-  /** As in `NewJob`. */
+  /** As in `NewJob`, or an attempt has ended with `compensates`. */
   readonly compensatesEarly: boolean
   readonly steps: readonly StepView[]
   /** Set while it is listed as refused. */

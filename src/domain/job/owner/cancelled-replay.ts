@@ -6,6 +6,7 @@
  */
 
 import type { Ending } from '../../operation/work-result.ts'
+import { endsWithoutHandler } from '../step/early-compensation.ts'
 import type { LiveOp } from '../step/op.ts'
 import type { OpRun } from '../step/op-run.ts'
 import { Rejection } from '../step/rejection-row.ts'
@@ -25,7 +26,8 @@ export async function replayCancelled<Tx>(
   finishes: boolean,
 ): Promise<Ending> {
   const { run } = attempt
-  if (!finishes || run.isBegun || ending instanceof Rejection) {
+  const isUnbegun = finishes ? !run.isBegun : endsWithoutHandler(run)
+  if (!isUnbegun || ending instanceof Rejection) {
     return await replayAndReject(attempt, (op) => cutShort(run, () => handler(op)), ending)
   }
   run.end()

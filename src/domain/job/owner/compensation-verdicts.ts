@@ -13,16 +13,26 @@ import { isInDoubt } from '../../stored/call-doubt.ts'
 import { mustNotStay } from '../left-steps.ts'
 import type { EndedStep } from '../step/finished-steps.ts'
 import { type Grounds, REJECTION_POSITION } from '../step/rejection-row.ts'
-import { type Judgement, judge, judgeCompensated } from './uncompensated-steps.ts'
+import { type FinishedWorks, type Judgement, judge, judgeCompensated } from './uncompensated-steps.ts'
 
 export class StepVerdicts {
   readonly #port: EffectPort
   readonly #cause: Grounds['cause']
   readonly #steps: readonly EndedStep[]
-  readonly #works: Map<string, readonly EndedStep[]> = new Map()
+  readonly #works: FinishedWorks
 
-  /** @param rows - As the attempt found them. The handler may have ended before it reached them all. */
-  constructor(port: EffectPort, { cause, late }: Grounds, ended: readonly EndedStep[], rows: readonly StepRecord[]) {
+  /**
+   * @param rows - As the attempt found them. The handler may have ended before it reached them all.
+   * @param works - Grows while the compensation runs.
+   */
+  constructor(
+    port: EffectPort,
+    { cause, late }: Grounds,
+    ended: readonly EndedStep[],
+    rows: readonly StepRecord[],
+    works: FinishedWorks,
+  ) {
+    this.#works = works
     this.#port = port
     this.#cause = cause
     const passed = new Set(ended.filter(({ end, isRefused }) => end !== 'failed' || isRefused).map(({ name }) => name))
@@ -50,9 +60,7 @@ export class StepVerdicts {
     return steps.some(({ end, movement }) => end === 'done' && movement.direction === 'refund')
   }
 
-  /** A work has finished with these steps. */
-  async workFinished(name: string, steps: readonly EndedStep[]): Promise<void> {
-    this.#works.set(name, steps)
+  async workFinished(): Promise<void> {
     await writeVerdicts(this.#port, judgeCompensated(this.#steps, this.#works))
   }
 

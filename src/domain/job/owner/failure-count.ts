@@ -50,9 +50,7 @@ export function countAfterProgress(job: JobRecord | undefined): Count | undefine
 }
 
 /** Undefined if freeing the slot would park the job: its calls then use all of their `patienceMs`. */
-export function pausesInSlot(job: JobRecord | undefined, { failuresMax, limit }: LeaseSettings): number | undefined {
+export function pausesInSlot(job: JobRecord | undefined, { failuresMax }: LeaseSettings): number | undefined {
   if (excusedOf(job).waitedMs !== null) return 0
-  // A retry in the slot would bypass the rate, which counts claims.
-  const pausesMax = limit?.perSecond === undefined ? PAUSES_MAX : 0
-  return (job?.failures ?? 0) + 1 < failuresMax ? pausesMax : undefined
+  return (job?.failures ?? 0) + 1 < failuresMax ? PAUSES_MAX : undefined
 }

@@ -9,7 +9,7 @@ import type { OperationIdentity } from '../../../contracts/store/operation/opera
 import { OnceError } from '../../../shared/errors.ts'
 import type { CallGate } from '../../lease/pause-and-limit-interface.ts'
 import { GivenBack } from '../../lease/release-without-failure.ts'
-import { controlOfLimit, type KindLimit } from '../limit.ts'
+import { controlOfLimit, type KindLimit, turnMs } from '../limit.ts'
 
 /** One response must not stop all other jobs for hours. Its own job waits for the whole time. */
 const HOLD_MAX_MS = 300_000
@@ -45,6 +45,16 @@ export class KindGate implements CallGate {
 
   isPaused(claimedMs?: number): Promise<boolean> {
     return this.#controls.isPaused(this.kind, claimedMs)
+  }
+
+  get everyMs(): number {
+    return this.#limit === undefined ? 0 : turnMs(this.#limit)
+  }
+
+  async takeTurn(): Promise<void> {
+    if (this.#limit?.perSecond === undefined) return
+    // The job's next write reports a store that is away.
+    await this.#controls.postpone(controlOfLimit(this.kind, this.#limit), this.everyMs).catch(() => {})
   }
 
   paused(): Error {

@@ -9,7 +9,9 @@ import type { JobRecord, Release } from '../../../contracts/store/job/job-store.
 import { givenUpReason } from '../../../shared/call-reasons.ts'
 import { stored } from '../../../shared/error-name.ts'
 import { refusedReason } from '../../../shared/refused-reason.ts'
+import { compensatedFailureReason } from '../../../shared/rethrown-failure-reasons.ts'
 import { EffectRefused, storedNameOf } from '../../effect/refused-error.ts'
+import type { HeldLease } from '../../lease/lease.ts'
 import { isDecline } from '../../payment/decline.ts'
 import { statusAndCodes } from '../../provider/failure-text.ts'
 import { isCancelled } from '../../stored/cancel-flag.ts'
@@ -36,13 +38,12 @@ export function parksHandler(error: EffectRefused, { history }: Run, settings: L
 }
 
 /** Further attempts would only replay the refusal. A refusal never parks a finishing job, because that would lock its caller out. */
-export function releaseAfterRefusal(error: EffectRefused, settings: LeaseSettings): Release {
-  if (error.isGivenUp) {
-    const reason = givenUpReason(storedNameOf(error), error.refusal.codes[1])
-    return { state: 'parked', dueInMs: null, failed: true, reason }
-  }
-  const state = settings.finishes === true ? 'processing' : 'parked'
-  return { state, dueInMs: null, failed: true, reason: reasonOf(error, settings) }
+export function releaseAfterRefusal(error: EffectRefused, settings: LeaseSettings, held: HeldLease): Release {
+  const own = error.isGivenUp ? givenUpReason(storedNameOf(error), error.refusal.codes[1]) : reasonOf(error, settings)
+  const { compensatedFailure } = held
+  const reason = compensatedFailure === undefined ? own : stored(compensatedFailureReason(compensatedFailure, own))
+  const state = settings.finishes === true && !error.isGivenUp ? 'processing' : 'parked'
+  return { state, dueInMs: null, failed: true, reason }
 }
 
 /** The entry for a job that a worker rejects; undefined if it needs no person. */

@@ -27,7 +27,7 @@ import {
 import { withoutNumber } from '../step/round-names.ts'
 import { StepVerdicts } from './compensation-verdicts.ts'
 import { isDeclinedPayment } from './provider-refusal.ts'
-import type { Judgement } from './uncompensated-steps.ts'
+import { belongToSteps, type Judgement } from './uncompensated-steps.ts'
 import { refundUnused } from './unused-payments.ts'
 
 /** The parts of an attempt (./attempt.ts) that a rejection needs. */
@@ -36,7 +36,6 @@ export interface Rejecting<Tx> {
   readonly run: OpRun<Tx>
   /** All rows of the operation, as this attempt found them. */
   readonly rows: readonly StepRecord[]
-  readonly outcomeBytesMax: number
   readonly open: (history: StepHistory) => OpRun<Tx>
   /** Rejects after `timeoutMs`, at a stop, and when the lease is lost. */
   readonly inTime: (handle: () => unknown) => Promise<unknown>
@@ -121,7 +120,7 @@ async function compensate<Tx>(attempt: Rejecting<Tx>, ending: Ending, grounds: G
   const { compensation, port, finished, settings } = attempt.run
   const works = ending instanceof Rejection ? ending.works : compensation.names
   compensation.decide(works)
-  const verdicts = new StepVerdicts(port, grounds, finished.ended, attempt.rows)
+  const verdicts = new StepVerdicts(port, grounds, finished.ended, attempt.rows, compensation.finished)
   const isDecided = (works.length === 0 && settings.refunds === undefined) || ending instanceof Rejection
   const rejection = isDecided ? ending : await decide(attempt, ending, works, grounds)
   if (works.length > 0) await runWorks(attempt, works, verdicts)
@@ -154,7 +153,8 @@ async function runWorks<Tx>(attempt: Rejecting<Tx>, works: readonly string[], ve
         await compensation.run(name, later.op)
         await later.idle()
         later.check()
-        await verdicts.workFinished(name, later.finished.ended.splice(0))
+        compensation.finished.set(name, later.finished.ended.splice(0))
+        await verdicts.workFinished()
       }
     })
     later.check()
@@ -178,8 +178,10 @@ async function decide<Tx>(
   works: readonly string[],
   grounds: Grounds,
 ): Promise<Rejection> {
-  const rejection = new Rejection(encodeDone(ending.value, attempt.outcomeBytesMax), works, ending.response, grounds)
-  await attempt.run.store(rejectionRow(rejection))
+  const done = encodeDone(ending.value, attempt.run.port.resultBytesMax)
+  const rejection = new Rejection(done, works, ending.response, grounds)
+  const isOfSteps = belongToSteps(works, attempt.run.finished.ended)
+  await attempt.run.store({ ...rejectionRow(rejection), ...(isOfSteps && { verdict: 'settled' }) })
   attempt.onStored()
   return rejection
 }

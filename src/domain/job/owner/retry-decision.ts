@@ -10,19 +10,19 @@ import { type PaidAttempts, paidReason } from '../../../shared/call-reasons.ts'
 import { nameOfError, stored } from '../../../shared/error-name.ts'
 import { hasReason, isFailover } from '../../../shared/error-subtype.ts'
 import { isOnceError } from '../../../shared/errors.ts'
-import { finalFailureReason } from '../../../shared/final-failure-reason.ts'
+import { MissingDeclaration } from '../../../shared/missing-declaration.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
+import { compensatedFailureReason, finalFailureReason } from '../../../shared/rethrown-failure-reasons.ts'
 import { backoffMs } from '../../../shared/waiting.ts'
 import { Suspended } from '../../effect/suspended.ts'
 import type { HeldLease } from '../../lease/lease.ts'
 import { afterOutage } from '../../lease/release-after-outage.ts'
 import { isGivenBack } from '../../lease/release-without-failure.ts'
 import { LeftToCaller } from '../../operation/unfinished-request-data.ts'
-import { MissingDirection } from '../../payment/facts.ts'
 import type { LeaseSettings } from '../options.ts'
 import { Waiting } from '../step/suspend-for-wait.ts'
 import { TooManySteps } from '../step/too-many-steps.ts'
-import { isUnstorableMemo } from '../step/unstorable-memo.ts'
+import { isUnstorableResult } from '../step/unstorable-result.ts'
 import { countAfterFailure, countAfterProgress, excusedOf, WAIT_MAX_MS } from './failure-count.ts'
 import { PutBack, Stopping } from './lease-release-errors.ts'
 import { PAID_ATTEMPTS_MAX, pauseAfterPaid } from './paid-attempts.ts'
@@ -40,7 +40,8 @@ interface Releasing {
 
 export function decideRetry(cause: unknown, releasing: Releasing): Release {
   if (cause instanceof Waiting) return cause.release
-  const release = withoutFailure(cause, releasing)
+  // After a compensation even an outage parks the operation, because its next attempt could only end in the same way.
+  const release = releasing.held.compensatedFailure === undefined ? withoutFailure(cause, releasing) : undefined
   if (release === undefined) return withPaid(afterFailure(cause, releasing), releasing.paid)
   // The time that a person takes is no wait for a provider.
   const endsWait = release.dueInMs === null && excusedOf(releasing.job).waitedMs !== null
@@ -77,9 +78,10 @@ function withPaid(release: Release, paid: PaidAttempts | undefined): Release {
   return { ...release, dueInMs: dueInMs === null ? null : Math.max(dueInMs, pauseAfterPaid(paid)), reason }
 }
 
-function reasonOf(cause: unknown, { finalFailure }: HeldLease): string {
+function reasonOf(cause: unknown, { finalFailure, compensatedFailure }: HeldLease): string {
+  if (compensatedFailure !== undefined) return stored(compensatedFailureReason(compensatedFailure))
   if (finalFailure !== undefined) return stored(finalFailureReason(finalFailure))
-  if (cause instanceof MissingDirection) return stored(cause.message)
+  if (cause instanceof MissingDeclaration) return stored(cause.message)
   return cause instanceof Suspended ? stored(cause.reason) : nameOfError(cause)
 }
 
@@ -91,10 +93,11 @@ function afterFailure(cause: unknown, { job, settings, held }: Releasing): Relea
   // A caller may have been away for those hours, and parking would lock it out.
   const isWorker = held.pausesMax !== undefined
   const reason = reasonOf(cause, held)
-  // The deploy that declares the direction should need no redrive.
-  const isExhausted = failures >= settings.failuresMax && !(cause instanceof MissingDirection)
-  const isHopeless = cause instanceof TooManySteps || isUnstorableMemo(cause)
-  if (isExhausted || held.finalFailure !== undefined || ((isOverdue || isHopeless) && isWorker)) {
+  // The deploy that adds the declaration should need no redrive.
+  const isExhausted = failures >= settings.failuresMax && !(cause instanceof MissingDeclaration)
+  const isHopeless = cause instanceof TooManySteps || isUnstorableResult(cause)
+  const isRethrown = (held.finalFailure ?? held.compensatedFailure) !== undefined
+  if (isExhausted || isRethrown || ((isOverdue || isHopeless) && isWorker)) {
     // The failures of a finishing job must not lock out the caller, whose own handler may work.
     return { state: settings.finishes === true ? 'processing' : 'parked', dueInMs: null, failed: true, reason, count }
   }

@@ -1,7 +1,8 @@
 /**
  * Early compensation: an `op.onRejected` before the first step, which undoes what the starter of the job has done.
  *
- * It cannot run by default. A handler may register a refund ahead of its charge, which would then refund nothing that was paid.
+ * Only `whenCancelled` can say whether it runs for a job without steps. It may release a hold, which would otherwise stay. Or it may be a
+ * refund that is registered ahead of its charge, which would refund nothing that was paid.
  *
  * With `whenCancelled: 'compensate'`, the replay of a job without steps ends inside that call, because the code after it may do the
  * job's work without a step. A second such call would never be reached, so every attempt refuses it.
@@ -11,28 +12,33 @@
 
 import type { JobRecord } from '../../../contracts/store/job/job-store.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
-import type { Reporter } from '../../../shared/reporter.ts'
+import { MissingDeclaration } from '../../../shared/missing-declaration.ts'
+import type { Registry } from '../../../shared/running-parts.ts'
 import type { LeaseSettings } from '../options.ts'
+import type { StepHistory } from './history.ts'
 
 /** The parts of ./op-run.ts that these rules need. */
 export interface EarlyRun {
   readonly settings: LeaseSettings
   readonly claimed: { readonly job?: JobRecord | undefined }
-  readonly history: { readonly startedCount: number; readonly unreached: string | undefined }
+  readonly history: Pick<StepHistory, 'startedCount' | 'hasStoredSteps' | 'unreached'>
   readonly admission: { readonly halt: Error | undefined; suspended: Error | undefined }
   readonly compensation: { readonly names: readonly string[] }
-  readonly port: { readonly reporter: Reporter }
+  readonly engine: { readonly registry: Pick<Registry, 'compensatingEarly'> }
+  readonly op: { readonly version: number }
 }
 
 /** The handler has called `op.onRejected`. Throws if it must go no further. */
 export function afterRegistering(run: EarlyRun): void {
   if (run.history.startedCount > 0) return
   const { kind, whenCancelled, finishes } = run.settings
-  if (!compensatesEarly(run)) {
-    if (kind !== undefined && whenCancelled === undefined && finishes !== true) reportSkipped(run.port.reporter, kind)
-    return
+  const isUndeclared = kind !== undefined && whenCancelled === undefined && finishes !== true && !wasStartedSo(run)
+  // No early cancel can reach a job with steps any more.
+  if (isUndeclared && !run.history.hasStoredSteps) {
+    run.engine.registry.compensatingEarly.set(kind, run.op.version)
+    throw (run.admission.suspended ??= missingWhenCancelled(kind))
   }
-  if (run.compensation.names.length > 1) {
+  if (wasStartedSo(run) && run.compensation.names.length > 1) {
     const rule = "with whenCancelled: 'compensate', a handler calls op.onRejected only once before its first step"
     throw inOwnWords(new TypeError(`${rule}. Give that work several steps`))
   }
@@ -47,18 +53,23 @@ export function afterError(run: EarlyRun, error: unknown): void {
 /** The job has no step, and its handler runs only to register the compensation. */
 export function isEarlyReplay(run: EarlyRun): boolean {
   const { history, admission } = run
-  const hasSteps = history.startedCount > 0 || history.unreached !== undefined
-  return admission.halt !== undefined && !hasSteps && compensatesEarly(run)
+  const hasSteps = history.startedCount > 0 || history.hasStoredSteps
+  return admission.halt !== undefined && !hasSteps && (wasStartedSo(run) || run.settings.whenCancelled === 'compensate')
 }
 
-/** The option of the job's start counts, as it does for a cancel. `kind.run` has no record of a job that it has just started. */
-function compensatesEarly({ claimed: { job }, settings }: EarlyRun): boolean {
+/** The job is cancelled without a step, and its kind has declared that nothing is to be undone then. */
+export function endsWithoutHandler(run: EarlyRun): boolean {
+  return run.settings.whenCancelled === 'end' && !run.history.hasStoredSteps && !wasStartedSo(run)
+}
+
+/** Whether the job was started with `compensate`. `kind.run` has no record of a job that it has just started. */
+function wasStartedSo({ claimed: { job }, settings }: EarlyRun): boolean {
   return job === undefined ? settings.whenCancelled === 'compensate' : job.run?.compensatesEarly === true
 }
 
-function reportSkipped(reporter: Reporter, kind: string): void {
-  const cause = `The handler of "${kind}" calls op.onRejected before its first step. That work does not run if a job is cancelled before it has stored a step`
-  const next =
-    "If it undoes something that the job's starter has done, give the kind whenCancelled: 'compensate'. Otherwise give it 'end'"
-  reporter.report('early-compensation', `${cause}. ${next}`, kind, { kind })
+function missingWhenCancelled(kind: string): MissingDeclaration {
+  const cause = `the handler of "${kind}" calls op.onRejected before its first step, so its kind needs whenCancelled`
+  return new MissingDeclaration(
+    `${cause}: 'compensate' if that undoes what the job's starter has done, otherwise 'end'`,
+  )
 }

@@ -35,8 +35,13 @@ export function nameOfStep({ job, key, lease }: ClaimedRun, step: string): strin
   return hash('sha256', JSON.stringify([lease.id, String(run), step]), 'hex').slice(0, 24)
 }
 
-/** For one try of a step's transaction. */
-export function eventIdsOf(claimed: ClaimedRun, step: string, secrets: FingerprintSecrets | undefined): EventIds {
+/** For one try of a step's transaction. The database's name keeps apart the equal ticks of two databases with one broker. */
+export function eventIdsOf(
+  claimed: ClaimedRun,
+  step: string,
+  databaseName: string,
+  secrets: FingerprintSecrets | undefined,
+): EventIds {
   const ring = secrets && ringOf(secrets)
   const taken = new Set<string>()
   const counts = new Map<string, number>()
@@ -44,7 +49,7 @@ export function eventIdsOf(claimed: ClaimedRun, step: string, secrets: Fingerpri
     take(content) {
       // Without a secret, an id would confirm a guess of an encrypted payload. That of the run's start outlasts a rotation.
       const secret = ring?.keys.get(claimed.job?.fingerprint.keyId ?? '') ?? ring?.current
-      const text = hash('sha256', nameOfStep(claimed, step) + JSON.stringify(content, inOrder), 'hex')
+      const text = hash('sha256', databaseName + nameOfStep(claimed, step) + JSON.stringify(content, inOrder), 'hex')
       const digest = secret === undefined ? text : createHmac('sha256', secret).update(text).digest('hex')
       for (let number = counts.get(digest) ?? 0; ; number++) {
         const id = uuidOf(claimed.lease.id.slice(0, SHARED_ID_CHARS) + hash('sha256', digest + number, 'hex'))

@@ -11,7 +11,7 @@ import type { StepRecord, StepType } from '../../../contracts/store/job/job-stor
 import { isOnceError, OnceError } from '../../../shared/errors.ts'
 import { type EffectPort, writeStep } from '../../effect/step-writes.ts'
 import { type ErrorClasses, lostClassOf } from './error-classes.ts'
-import { failureRow } from './failure-rows.ts'
+import { FORGOTTEN, failureRow } from './failure-rows.ts'
 import type { StartedStep, StepHistory } from './history.ts'
 import { withoutNumber } from './round-names.ts'
 import { decodeThrown, encodeThrown, lostFieldOf } from './stored-error.ts'
@@ -35,6 +35,10 @@ export class StepFailures {
   #lastNumber: number
   /** How many steps the handler had started with the last one that has moved money. */
   #moneyAt = 0
+  /** The same for the last transaction, or call that may not stay. */
+  #changeAt = 0
+  /** The refused and given-up calls, whose own rows hold their errors. */
+  #calls: Pick<Failure, 'step' | 'error' | 'startedBefore'>[] | undefined
 
   constructor(port: EffectPort, history: StepHistory, classes: ErrorClasses | undefined) {
     this.#classes = classes
@@ -56,6 +60,15 @@ export class StepFailures {
 
   moneyMoved(startedCount: number): void {
     this.#moneyAt = Math.max(this.#moneyAt, startedCount)
+  }
+
+  changed(startedCount: number): void {
+    this.#changeAt = Math.max(this.#changeAt, startedCount)
+  }
+
+  callRefused(step: StartedStep, error: unknown): void {
+    this.#calls ??= []
+    this.#calls.push({ step, error, startedBefore: this.#history.startedCount })
   }
 
   /** The history has refused to run the step. */
@@ -95,9 +108,10 @@ export class StepFailures {
   }
 
   /**
-   * The handler has ended by throwing `error`. If that is the failure of a step, the later steps only cleaned up, as in a
-   * `finally` block, and the next attempt may run the step again. But if one of them has moved money, as a refund does, the step
-   * must never succeed, and no attempt can get further.
+   * The handler has ended by throwing `error`. If that is the failure of a step, the later steps decide what follows:
+   * - If they may all stay, as an alert does, the next attempt runs the step again.
+   * - If one has changed something, it may have undone what the step builds on. Only a person's redrive runs the step again.
+   * - If one has moved money, as a refund does, the step must never succeed.
    *
    * @throws {OnceError} STEP_CHANGED if a stored failure has led the handler to another path this time. TOO_BUSY
    *   in the place of a refusal that the next attempt will not meet.
@@ -114,18 +128,32 @@ export class StepFailures {
       this.#port.held.finalFailure = step.name
       return
     }
-    if (startedCount > startedBefore) reportForgotten(this.#port, step.name)
-    // If the write fails, the next attempt ends in the same way and repeats it.
-    await this.#write(step, 'forgotten', null).catch(() => {})
+    if (await this.#withdraw(failure)) return
     // STEP_CHANGED is not retryable, so a runner would drop a job whose next attempt works.
     if (isOnceError(error, 'STEP_CHANGED')) throw runsNextTime(step.name)
+  }
+
+  /** The same for a call whose `EffectRefused` parks the operation. Only a redrive makes it again. */
+  async forgetRefusal(error: unknown): Promise<void> {
+    const call = this.#calls?.findLast((one) => one.error === error)
+    const { unreached, startedCount } = this.#history
+    if (call !== undefined && unreached === undefined && startedCount > call.startedBefore) await this.#withdraw(call)
+  }
+
+  /** @returns whether the withdrawal waits for a redrive. */
+  async #withdraw({ step, startedBefore }: Pick<Failure, 'step' | 'startedBefore'>): Promise<boolean> {
+    const isCompensated = this.#changeAt > startedBefore
+    if (isCompensated) this.#port.held.compensatedFailure = step.name
+    // If the write fails, the next attempt ends in the same way and repeats it.
+    await this.#write(step, 'forgotten', isCompensated ? FORGOTTEN.awaitsRedrive : FORGOTTEN.aside).catch(() => {})
+    return isCompensated
   }
 
   #add(step: StartedStep, error: unknown, row: Failure['row'], stored?: Promise<unknown>): void {
     this.#all.push({ step, error, row, stored, startedBefore: this.#history.startedCount })
   }
 
-  #write(step: StartedStep, what: StepType | 'forgotten', text: string | null): Promise<unknown> {
+  #write(step: StartedStep, what: StepType | 'forgotten', text: string): Promise<unknown> {
     this.#lastNumber += 1
     return writeStep(this.#port, failureRow(step, this.#lastNumber, what, text))
   }
@@ -151,11 +179,4 @@ function reportLoss({ reporter, operationId }: EffectPort, name: string, classNa
       ? `lacks its field ${field}. If the handler reads it, return that value from the step instead`
       : `fails instanceof ${className}. Add errors: { ${className} } to once.define`
   reporter.report('error-class-lost', `${cause} ${loss}`, name, { operationId })
-}
-
-/** Without declared money, a `catch` block that compensates and throws the error again looks the same as a `finally` block. */
-function reportForgotten({ reporter, operationId }: EffectPort, name: string): void {
-  const cause = `Step "${name}" of operation ${operationId} failed and will run again, because its handler threw that error after further steps`
-  const next = 'If those steps compensate for the failure, return rejected() after them instead of throwing'
-  reporter.report('failure-forgotten', `${cause}. ${next}`, name, { operationId })
 }

@@ -44,6 +44,7 @@ export class StepHistory {
   readonly #forgotten: ReadonlyMap<string, Forgotten> = NONE
   readonly #endsOfWaits: ReadonlyMap<string, StepRecord> = NONE
   readonly #unreached: Set<StepRecord> | undefined
+  readonly #aside: ReadonlySet<StepRecord> | undefined
   readonly #started: Set<string> = new Set()
   readonly #names: RoundNames = new RoundNames()
   /** The position of the wait that began this round. */
@@ -69,11 +70,13 @@ export class StepHistory {
     this.isShared = isShared
     this.hasBegun = rows.some(({ type }) => type !== 'memo')
     if (rows.length === 0) return
-    const { steps, forgotten, lastNumber } = pathOf(rows.filter((row) => !isEndOfWait(row)))
+    const { steps, forgotten, aside, lastNumber } = pathOf(rows.filter((row) => !isEndOfWait(row)))
     this.#byName = new Map(steps.map((step) => [step.name, step]))
-    this.#byPosition = new Map(steps.map((step) => [step.position, step]))
+    const onPath = steps.filter((step) => !aside.has(step))
+    this.#byPosition = new Map(onPath.map((step) => [step.position, step]))
     this.#endsOfWaits = new Map(rows.filter(isEndOfWait).map((end) => [end.name, end]))
-    this.#unreached = new Set(steps)
+    this.#unreached = new Set(onPath)
+    this.#aside = aside
     this.#forgotten = forgotten
     this.lastFailureNumber = lastNumber
   }
@@ -114,7 +117,7 @@ export class StepHistory {
    */
   end(isStrict = false): void {
     for (const [name, step] of this.#byName) {
-      if (this.#dropped?.has(name) === true) continue
+      if (this.#dropped?.has(name) === true || this.#isAside(step)) continue
       const isLeftOut = !this.#started.has(name) || (isStrict && this.#unreached?.has(step) === true)
       if (isLeftOut) throw changed(`step "${name}" is stored, but the code ended without it`)
     }
@@ -136,9 +139,9 @@ export class StepHistory {
     if (stored !== undefined) return refuseOtherDelivery(stored, delivery)
     // Parallel branches pass their stored steps within this turn of the event loop.
     await nextTurn()
-    // The steps that were stored before a failure was forgotten only cleaned up after it.
+    // A lost step runs again before the steps that have built on it.
     const { fence: forgottenAt = -1n, isLost = false } = this.#forgotten.get(name) ?? {}
-    // Release 0.6.0 also forgot a failure that a refund had followed.
+    // Earlier releases also forgot an unstored failure that a transaction had followed, and 0.6.0 even after a refund.
     const skipped = [...(this.#unreached ?? [])].find(
       ({ fence, state, effect }) => fence > forgottenAt || (!isLost && state === 'done' && showsMoney(effect?.facts)),
     )
@@ -153,6 +156,10 @@ export class StepHistory {
 
   get isOfCompensation(): boolean {
     return this.#before !== undefined
+  }
+
+  get hasStoredSteps(): boolean {
+    return this.#byName.size > 0
   }
 
   get startedCount(): number {
@@ -190,7 +197,8 @@ export class StepHistory {
    * that the handler has started all steps before it.
    */
   #dropMemosBefore(next: StepRecord | undefined): void {
-    if (next === undefined || !(this.isOrdered || (next.resultVersion === WAIT_VERSION && !this.#hasNewStep))) return
+    if (next === undefined || this.#isAside(next)) return
+    if (!(this.isOrdered || (next.resultVersion === WAIT_VERSION && !this.#hasNewStep))) return
     for (const step of this.#unreached ?? []) {
       if (step.position >= next.position) return
       if (step.type !== 'memo' || step.resultVersion !== OUTCOME_VERSION || this.#started.has(step.name)) continue
@@ -218,10 +226,14 @@ export class StepHistory {
     if (this.isOrdered && there !== undefined && there.name !== name) {
       throw changed(`step ${position} is stored as "${there.name}", but the code runs "${name}" there`)
     }
-    if (this.isOrdered && stored !== undefined && stored.position !== position) {
+    if (this.isOrdered && stored !== undefined && stored.position !== position && !this.#isAside(stored)) {
       throw changed(`step "${name}" is stored at position ${stored.position}, but the code runs it at ${position}`)
     }
     return stored
+  }
+
+  #isAside(step: StepRecord): boolean {
+    return this.#aside?.has(step) === true
   }
 
   #hasUsed(name: string): boolean {

@@ -1,5 +1,5 @@
 /**
- * Unstorable memo: the value of an `op.memo` is too large, or is not JSON. Another attempt would only pay for it again.
+ * Unstorable result: the value of a memo or of a job is too large, or is not JSON. Another attempt would only pay for it again.
  *
  * @module
  */
@@ -15,16 +15,21 @@ const OF_JOB: Subject = {
 
 const thrown = /* @__PURE__ */ new WeakSet<object>()
 
-/** @throws {OnceError} OUTCOME_NOT_REPRESENTABLE, OUTCOME_TOO_LARGE. */
-export function encodeMemo(value: unknown, bytesMax: number, outcomeBytesMax: number): string | null {
+/** Its error names the option that has set `bytesMax`. @throws {OnceError} OUTCOME_NOT_REPRESENTABLE, OUTCOME_TOO_LARGE. */
+export function encodeResult(value: unknown, bytesMax: number, outcomeBytesMax: number): string | null {
+  return encodeOutcome(value, bytesMax, bytesMax > outcomeBytesMax ? OF_JOB : undefined)
+}
+
+/** As `encodeResult`, but its error parks the job of a worker. */
+export function encodeOrPark(value: unknown, bytesMax: number, outcomeBytesMax: number): string | null {
   try {
-    return encodeOutcome(value, bytesMax, bytesMax > outcomeBytesMax ? OF_JOB : undefined)
+    return encodeResult(value, bytesMax, outcomeBytesMax)
   } catch (error) {
     if (isOnceError(error)) thrown.add(error)
     throw error
   }
 }
 
-export function isUnstorableMemo(error: unknown): boolean {
+export function isUnstorableResult(error: unknown): boolean {
   return thrown.has(error as object)
 }

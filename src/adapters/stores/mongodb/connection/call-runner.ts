@@ -31,6 +31,8 @@ export class MongoDatabase {
   /** How long `run` and `transaction` wait. */
   readonly answerTimeoutMs: number
   readonly clusterTime: ClusterTime = new ClusterTime(this)
+  /** As `JobStore.databaseName`. Each check reads it again. */
+  ownName = ''
   readonly #db: () => DriverDb | undefined
   readonly #check: (database: MongoDatabase) => Promise<void>
   readonly #collections: Map<string, Collection<unknown>> = new Map()

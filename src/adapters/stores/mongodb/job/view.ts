@@ -97,7 +97,7 @@ async function jobViewOf(reading: Reading, found: ReadOperation, query: JobQuery
     startedAtMs: job?.createdAt.getTime() ?? 0,
     owner: { token, fence, claims, failures, isHeld: isUnfinished(found) && isHeld(found), isDue },
     mayHaveSteps: steppedAt !== null,
-    compensatesEarly: job?.compensatesEarly === true,
+    compensatesEarly: job?.compensatesEarly === true || job?.compensates === true,
     steps: job === undefined ? [] : await readSteps(reading, id, query),
     refused: await refusedViewOf(reading, found),
     rerun: job?.rerun ?? null,

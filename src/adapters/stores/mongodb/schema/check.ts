@@ -13,14 +13,18 @@ import { type Document, VERSIONS } from '../driver-types.ts'
 import { type CollectionDeclaration, type IndexDeclaration, PREFIX } from './collection-declaration.ts'
 
 /** Raise it with each new collection or index. */
-export const SCHEMA_VERSION = 5
+export const SCHEMA_VERSION = 6
 /** The oldest `SCHEMA_VERSION` whose release can work with this one's documents. */
 export const COMPATIBLE_FROM = 1
+/** The same for a database with a name. Earlier releases would leave the name out of their provider keys. */
+export const NAMED_FROM = 6
 
 export interface MigrationDocument {
   readonly _id: 'schema'
   readonly version: number
   readonly compatibleFrom: number
+  /** As `JobStore.databaseName`. */
+  readonly name?: string
 }
 
 export const MIGRATION: CollectionDeclaration<MigrationDocument> = { name: `${PREFIX}migration`, indexes: [] }
@@ -104,6 +108,7 @@ export async function readDeployment(
     const hint = `Run in mongosh: sh.reshardCollection("${db.databaseName}.${name}", ${JSON.stringify(shardKey)})`
     throw new OnceError('SCHEMA_MISSING', message, { hint })
   }
+  database.ownName = schema?.name ?? ''
   return { version: schema?.version ?? null, shardKeys, isSharded }
 }
 

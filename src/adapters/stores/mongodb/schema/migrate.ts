@@ -7,6 +7,7 @@
  */
 
 import type { MigrateOptions, MigrationReport } from '../../../../contracts/store/migration.ts'
+import { randomUUID } from '../../../../shared/crypto.ts'
 import { booleanOption, refuseUnknownOptions, signalOption } from '../../../../shared/options.ts'
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
 import { askedIndexes } from '../../kit/migration-plan.ts'
@@ -14,8 +15,8 @@ import { adminCommand } from '../connection/admin-command.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import { codeOf } from '../connection/classify.ts'
 import type { Document } from '../driver-types.ts'
-import { COMPATIBLE_FROM, MIGRATION, missingIndexes, readDeployment, SCHEMA_VERSION } from './check.ts'
-import type { CollectionDeclaration } from './collection-declaration.ts'
+import { COMPATIBLE_FROM, MIGRATION, missingIndexes, NAMED_FROM, readDeployment, SCHEMA_VERSION } from './check.ts'
+import { type CollectionDeclaration, PREFIX } from './collection-declaration.ts'
 
 /** A new index reads its whole collection. */
 const COMMAND_MS_MAX = 3_600_000
@@ -55,14 +56,25 @@ export async function migrate(
     if (indexes.length > 0) commands.push({ createIndexes: name, indexes })
   }
   if (!isCurrent) {
-    const u = { $max: { version: SCHEMA_VERSION, compatibleFrom: COMPATIBLE_FROM } }
+    // Records without a version are those of a restore that has left it out.
+    const isNew = before === null && !(await hasRecords(database))
+    const u = isNew
+      ? { $max: { version: SCHEMA_VERSION }, $setOnInsert: { compatibleFrom: NAMED_FROM, name: randomUUID() } }
+      : { $max: { version: SCHEMA_VERSION, compatibleFrom: COMPATIBLE_FROM } }
     commands.push({ findAndModify: MIGRATION.name, query: { _id: 'schema' }, update: u, upsert: true })
   }
   for (const command of dryRun ? [] : commands) await send(database, command, signal)
+  // Another process may have been the one to store the name.
+  if (!dryRun && !isCurrent) await readDeployment(database, collections)
   const sql = commands.map((one) => `db.${isAdmin(one) ? 'admin' : 'run'}Command(${JSON.stringify(one)});\n`).join('')
   const step = { version: SCHEMA_VERSION, name: 'collections', breaking: false, sql }
   const after = Math.max(before ?? 0, SCHEMA_VERSION)
   return { schema: databaseName, dryRun, before, after, steps: commands.length === 0 ? [] : [step] }
+}
+
+async function hasRecords(database: MongoDatabase): Promise<boolean> {
+  const first = () => database.collection({ name: `${PREFIX}operation` }).findOne({}, { projection: { _id: 1 } })
+  return (await database.answer('migrating', first)) !== null
 }
 
 async function send(database: MongoDatabase, command: Document, signal: AbortSignal | undefined): Promise<void> {

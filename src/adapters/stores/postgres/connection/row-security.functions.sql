@@ -40,7 +40,7 @@ $function$;
 
 -- This function and the next are in SQL so that the planner inlines them: without row security they cost no call. The server
 -- still looks up each function that they name, at each run.
-create or replace function :schema.sees_operations()
+create or replace function :schema.sees_records()
   returns boolean
   language sql
   stable

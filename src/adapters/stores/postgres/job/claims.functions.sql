@@ -64,7 +64,7 @@ begin
   end if;
   -- One statement, because an idle poll pays for each.
   select array(select name from :schema.control where part = 'kind' and paused_until > v_now) as paused,
-    :schema.sees_operations(), :schema.replan_if_grown(pg_catalog.pg_typeof(r_job)::text::regclass)
+    :schema.sees_records(), :schema.replan_if_grown(pg_catalog.pg_typeof(r_job)::text::regclass)
   into v_checked;
   r_has_spared := false;
   foreach v_name in array v_checked.paused loop

@@ -39,7 +39,7 @@ with given as materialized (
     due_at, member_digests, trace, retention_ms, compensates_early,
     case when has_line then case when due_at <= pg_catalog.clock_timestamp() then due_at else '-infinity' end end
   from given
-  where free and :schema.sees_operations()
+  where free and :schema.sees_records()
   order by place
   returning id, created_at
 )
@@ -81,7 +81,7 @@ with given as materialized (
     due_at, member_digests, trace, retention_ms, compensates_early,
     case when has_line then case when due_at <= pg_catalog.clock_timestamp() then due_at else '-infinity' end end
   from given
-  where free and :schema.sees_operations()
+  where free and :schema.sees_records()
   order by place
   on conflict (id) do nothing
   returning id, created_at
@@ -113,7 +113,7 @@ select :id::uuid, :token::uuid, 'processing', :mode:: :schema.operation_fingerpr
 from (
   select case when :kind::text is not null then pg_catalog.clock_timestamp() + :dueInMs::bigint * interval '1 millisecond' end as due_at
 ) timed
-where :schema.sees_operations() and pg_catalog.pg_try_advisory_xact_lock_shared(:keyLock::bigint)
+where :schema.sees_records() and pg_catalog.pg_try_advisory_xact_lock_shared(:keyLock::bigint)
   and (:leaseMs::bigint = 0 or :schema.job_is_paused(:kind::text) is not true)
 on conflict (id) do nothing
 returning 's' as flags, pg_catalog.json_build_object(id, pg_catalog.floor(extract(epoch from created_at) * 1000))::text as starts;
@@ -135,7 +135,7 @@ from unnest(
 ) with ordinality
   as sent (id, key_lock, token, mode, key_id, fingerprint, scope, kind, version, payload, due_in_ms, member_digests, trace,
     started_by, retention_ms, has_line, compensates_early, causes, parent, parent_start_ms, place)
-where :schema.sees_operations();
+where :schema.sees_records();
 
 -- name: job.remove_expired
 -- prepared: no

@@ -104,7 +104,7 @@ begin
     'startedAtMs', extract(epoch from p_job.created_at) * 1000,
     'owner', pg_catalog.jsonb_build_object('token', p_job.token, 'fence', coalesce(p_job.fence, 0), 'isHeld', v_is_held,
       'isDue', (p_job.due_at <= p_now) is true, 'claims', coalesce(p_job.claims, 0), 'failures', coalesce(p_job.failures, 0)),
-    'mayHaveSteps', v_has_steps is not false, 'compensatesEarly', p_job.compensates_early is true,
+    'mayHaveSteps', v_has_steps is not false, 'compensatesEarly', (p_job.compensates_early or p_job.compensates) is true,
     'steps', v_steps, 'refused', v_refused, 'rerun', p_job.rerun,
     'signals', pg_catalog.jsonb_build_object('count', coalesce(p_job.signals, 0), 'late', coalesce(p_job.late_signals, '{}')));
 end

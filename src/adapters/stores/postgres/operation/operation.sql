@@ -18,7 +18,7 @@ select
 -- name: operation.gate
 -- columns: xid, pid
 -- The same, and takes the payload's lock, then the key's. If one is held, the function raises the error that names it.
--- A record that row security hides would let the work run again, so `sees_operations` raises an error first.
+-- A record that row security hides would let the work run again, so `sees_records` raises an error first.
 -- The limit is never null. It stands in the condition, because each column of an answer costs server and driver time.
 select
   case
@@ -29,7 +29,7 @@ select
         then pg_catalog.set_config('transaction_timeout', :limitMs::text, true)
         else :schema.open(:limitMs::text)
       end is null
-      or not :schema.sees_operations()
+      or not :schema.sees_records()
       or not pg_catalog.pg_try_advisory_xact_lock(:payloadLock::bigint)
       or not pg_catalog.pg_try_advisory_xact_lock(:keyLock::bigint)
     then :schema.gate(:id::uuid, :payloadLock::bigint, :keyLock::bigint, :limitMs::text)::xid8
@@ -89,7 +89,7 @@ select
 from (select pg_catalog.pg_is_in_recovery() as standby) as server
 left join :schema.operation as record
   on record.id = any(:ids::uuid[]) and record.expires_at > pg_catalog.clock_timestamp()
-where :schema.sees_operations();
+where :schema.sees_records();
 
 -- name: operation.lookup_in
 -- prepared: no
@@ -103,7 +103,7 @@ select
   (extract(epoch from lease_until - pg_catalog.clock_timestamp()) * 1000)::int8 as lease_left_ms
 from (select pg_catalog.pg_is_in_recovery() as standby) as server
 left join :schema.operation_find(:id::uuid, false) on expires_at > pg_catalog.clock_timestamp()
-where :schema.sees_operations();
+where :schema.sees_records();
 
 -- name: operation.finalize
 -- prepared: no
@@ -139,7 +139,7 @@ select
 -- prepared: no
 -- The gate for a transaction of the caller, which a refusal must not abort.
 select :schema.claim(:id::uuid, :payloadLock::bigint, :keyLock::bigint) as answer
-where :schema.sees_operations();
+where :schema.sees_records();
 
 -- name: operation.remove_expired
 -- prepared: no

@@ -1,5 +1,5 @@
 // Written by `npm run schema`, which raises the revision if the checksum of the functions has changed.
 export const REVISION = {
-  revision: 9,
-  checksum: 'afabf863b078c74a520c54ee433f3a117160e754da2ae3f94f94256380d3836c',
+  revision: 10,
+  checksum: '848037189cc01942d9a55fb0f7d85b99bd1465d356b3bf406845a03ecc6ddfa1',
 }

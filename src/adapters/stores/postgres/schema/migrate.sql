@@ -63,9 +63,11 @@ select pg_catalog.current_setting('client_encoding') as client_encoding,
   ) as look_alike;
 
 -- name: migrate.applied
+-- Without the name of the database (./database-name.ts).
 -- prepared: no
 select version, name, checksum, breaking
 from :schema.migration
+where version < 10000
 order by version;
 
 -- name: migrate.lock

@@ -28,6 +28,7 @@ import { serverAt } from '../connection/database-address.ts'
 import type { PgClient, PgPool } from '../connection/driver-types.ts'
 import { mayNotMigrate } from '../connection/errors.ts'
 import { owned } from '../connection/type-parsers.ts'
+import { STORE_NAME } from './database-name.ts'
 import { type Functions, functionsStep } from './functions.ts'
 import { statements } from './migrate.sql.ts'
 import { openTransactions } from './open-transactions.ts'
@@ -207,7 +208,8 @@ function stepsFor(look: SchemaLook, shipped: Shipped, schema: string) {
     const create = at === 0 && !look.schemaExists ? 'create schema :schema;\n' : ''
     // sql-built: the values come from a file of this package, whose name is checked.
     const record = `insert into :schema.migration (version, name, checksum, breaking) values (${version}, '${name}', '${checksum}', ${breaking});`
-    return { version, name, breaking, sql: filled(`${create}${sql}\n${record}\n`) }
+    const naming = at === 0 && look.applied.length === 0 ? STORE_NAME : ''
+    return { version, name, breaking, sql: filled(`${create}${sql}\n${record}\n${naming}`) }
   })
   const functions = functionsStep(shipped.functions, look.functions)
   return { steps, functions: functions && { ...functions, sql: filled(functions.sql) } }

@@ -1,0 +1,3 @@
+-- name: schema.database_name
+-- prepared: no
+select :schema.database_name() as name;
