@@ -19,7 +19,7 @@ export const cancelMutants: readonly Mutant[] = [
   }),
   ...inFile('src/domain/job/owner/cancelled-replay.ts', {
     'cancelled-job-not-compensated': [
-      '!finishes || run.isBegun || ending instanceof Rejection',
+      '!isUnbegun || ending instanceof Rejection',
       'ending instanceof Rejection',
       CANCEL,
       'a parked job is refunded although its handler still throws',

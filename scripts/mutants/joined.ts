@@ -41,9 +41,11 @@ export const joinedMutants: readonly Mutant[] = [
       JOINED,
       'a start that is not awaited commits or rolls back with the work',
     ],
+  }),
+  ...inFile('src/shared/detach-async-context.ts', {
     'loop-keeps-the-request': [
-      '(call) : detached(call)',
-      '(call) : withoutWork(call)',
+      'within(empty, () => untraced(call))',
+      'untraced(call)',
       'test/domain/transaction/background.test.ts',
       'a worker that a failed request has started has no context of it',
     ],

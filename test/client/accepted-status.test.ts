@@ -156,20 +156,16 @@ test('R56: the recorded 202 of a job is followed to the result of that job', asy
   expect(sent(server)).toEqual([POST, GET, GET])
 })
 
-test.each([
-  ['has no result', {}],
-  [
-    'has that 202 as its result',
-    {
-      result: {
-        status: 202,
-        headers: { location: '/operations/r-1' },
-        body: { operation_ref: ref, state: 'in-progress' },
-      },
-    },
-  ],
-])('R56: if the status %s, a recorded 202 is the answer', async (_name, more) => {
-  const { server, send } = await scene([accepted(RECORDED), state('completed', more)])
+test('R56: if the status of a finished job has no result, its recorded 202 is not the answer', async () => {
+  const { server, send } = await scene([accepted(RECORDED), state('completed')])
+  expect(await send()).toMatchObject({ state: 'unknown', reason: 'result-unavailable' })
+  expect(sent(server)).toEqual([POST, GET])
+})
+
+test('R56: if the status has that 202 as its result, a recorded 202 is the answer', async () => {
+  const body = { operation_ref: ref, state: 'in-progress' }
+  const result = { status: 202, headers: { location: '/operations/r-1' }, body }
+  const { server, send } = await scene([accepted(RECORDED), state('completed', { result })])
   expect(await send()).toMatchObject({ state: 'completed', response: { status: 202 } })
   expect(sent(server)).toEqual([POST, GET])
 })

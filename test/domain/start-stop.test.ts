@@ -43,7 +43,7 @@ test.each(['worker', 'schedule'] as const)('a %s whose store was refused can be 
   vi.spyOn(store, 'check').mockRejectedValueOnce(new Error('no tables'))
   await expect(part.start()).rejects.toThrow('no tables')
   await part.start()
-  expect(asked.some((call) => call.mock.calls.length > 0)).toBe(true)
+  await eventually('it asks the store', () => asked.some((call) => call.mock.calls.length > 0))
   await part.stop()
 })
 
@@ -54,7 +54,7 @@ test.each(['worker', 'schedule'] as const)(
     const part = make[name]()
     vi.spyOn(store, 'check').mockRejectedValueOnce(new OnceError('STORE_UNAVAILABLE', 'away'))
     await part.start()
-    expect(asked.some((call) => call.mock.calls.length > 0)).toBe(true)
+    await eventually('it asks the store', () => asked.some((call) => call.mock.calls.length > 0))
     await part.stop()
   },
 )

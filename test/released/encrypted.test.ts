@@ -26,6 +26,8 @@ const TABLES = {
 let setup: JobSetup
 beforeAll(async () => {
   setup = await openJobs()
+  // The file's database had no name, which would go into the provider keys.
+  await setup.admin.query('delete from effectively_once.migration where version = 10000')
 })
 afterAll(() => setup.close())
 beforeEach(() => setup.admin.query('truncate effectively_once.operation cascade'))

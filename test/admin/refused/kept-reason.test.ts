@@ -2,7 +2,7 @@
 import pg from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { ACT } from '../../domain/job/cancel/cancel.cases.ts'
+import { ACT, ENDS_EARLY } from '../../domain/job/cancel/cancel.cases.ts'
 import { migratedDatabase } from '../../support/database.ts'
 import { Desk } from './desk.ts'
 import { soldOut } from './reopen.cases.ts'
@@ -12,7 +12,7 @@ test("a redrive lets a refused refund be sent, and keeps the provider's words ou
   const pool = new pg.Pool({ connectionString: database.url })
   onTestFinished(() => pool.end().then(() => database.drop()))
   const desk = new Desk(postgres(pool))
-  const kind = await desk.refused(soldOut(desk))
+  const kind = await desk.refused(soldOut(desk), ENDS_EARLY)
   await desk.once.admin.redrive(desk.name, ACT)
   expect((await desk.store.jobs.find(desk.id))?.reason).toContain('HTTP')
   await desk.work(kind)

@@ -40,7 +40,7 @@ function allCases(store: () => unknown, isEncrypted = false): void {
     'a redrive of all parked work leaves a refused %s out, also without keys',
     async (what) => {
       const desk = open()
-      await desk.refused(what === 'job' ? undefined : soldOut(desk))
+      await desk.refused(what === 'job' ? undefined : soldOut(desk), { whenCancelled: 'end' })
       const { admin } = new Desk(store() as Store<unknown>).once
       expect((await admin.bulk('redrive', { of: 'operations', kind: desk.kind }, ACT)).total).toBe(0)
     },

@@ -1,7 +1,7 @@
 /** A refused call that has parked its operation is sent again by a redrive. The cases hold on every store. */
 import { expect, test } from 'vitest'
 import { type LiveOp, rejected } from '../../../src/index.ts'
-import { ACT } from '../../domain/job/cancel/cancel.cases.ts'
+import { ACT, ENDS_EARLY } from '../../domain/job/cancel/cancel.cases.ts'
 import type { Desk } from './desk.ts'
 
 const PARK = { whenRefused: 'park' } as const
@@ -25,7 +25,7 @@ export function reopenCases(open: () => Desk): void {
     'a refused refund parks at once, and %s sends its corrected request',
     async (act) => {
       const desk = open()
-      const kind = await desk.refused(soldOut(desk))
+      const kind = await desk.refused(soldOut(desk), ENDS_EARLY)
       expect([await stateOf(desk), desk.done]).toEqual(['parked', ['charge']])
       expect(JSON.stringify(await desk[act](kind))).toContain('may have paid')
       expect([(await kind.run(desk.job)).rejection, desk.done]).toEqual(['SOLD_OUT', ['charge', 'refund', 'free']])
@@ -46,7 +46,7 @@ export function reopenCases(open: () => Desk): void {
     const desk = open()
     const { key } = desk.name
     await desk.redrive(
-      await desk.refused(what === 'job' ? (op) => desk.call(op, 'charge', { key }) : soldOut(desk, key)),
+      await desk.refused(what === 'job' ? (op) => desk.call(op, 'charge', { key }) : soldOut(desk, key), ENDS_EARLY),
     )
     expect(desk.refusedKeys).toEqual([key, key])
   })

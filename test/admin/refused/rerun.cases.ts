@@ -106,7 +106,8 @@ export function rerunCases(open: () => Desk): void {
     const desk = open()
     const kind = await desk.refused(
       async (op) => {
-        op.onRejected('note', () => (desk.refuses.length > 0 ? down() : undefined))
+        await desk.call(op, 'voucher')
+        op.onRejected('return', () => (desk.refuses.length > 0 ? down() : desk.call(op, 'return')))
         await desk.call(op)
       },
       { failuresMax: 1 },

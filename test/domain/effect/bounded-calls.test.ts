@@ -59,7 +59,7 @@ describe('without attemptsMax', () => {
   })
 
   test.for<[string, RequestListener]>([
-    ['is not JSON', (_, response) => response.end('OK')],
+    ['is a page', (_, response) => response.end('<p>OK</p>')],
     ['breaks off', (_, response) => response.writeHead(200).write('{', () => response.destroy())],
   ])('a job sends eight mails if their 200 %s, also with a higher failuresMax', async ([, listener]) => {
     const seen = vi.fn(listener)
@@ -68,17 +68,21 @@ describe('without attemptsMax', () => {
     expect([state, seen.mock.calls.length]).toEqual(['parked', 8])
   })
 
-  test.for<[string, RequestListener]>([
-    ['502', (_, response) => response.writeHead(502).end()],
-    ['broken connections', ({ socket }) => socket.destroy()],
-  ])('100 minutes of %s park no mail', async ([, listener]) => {
+  test('a job sends one mail if its 200 is plain text', async () => {
+    const seen = vi.fn<RequestListener>((_, response) => response.end('OK'))
+    const url = await serve(seen)
+    const { state } = await worked((op) => model(op, post(url)))
+    expect([state, seen.mock.calls.length]).toEqual(['succeeded', 1])
+  })
+
+  test.for<[string, RequestListener, RegExp]>([
+    ['502', (_, response) => response.writeHead(502).end(), /^ambiguous/],
+    ['broken connections', ({ socket }) => socket.destroy(), /^attempt 7 of 8 .* got no response$/],
+  ])('100 minutes of %s park no mail', async ([, listener, reason]) => {
     const url = await serve(listener)
     const backoff = { minMs: 300_000, maxMs: 300_000 }
     const { shop, state } = await worked((op) => model(op, post(url)), 100 / 60, { backoff })
-    expect([state, (await stateOf(shop))?.unfinished?.reason]).toEqual([
-      'processing',
-      expect.stringMatching(/^ambiguous/),
-    ])
+    expect([state, (await stateOf(shop))?.unfinished?.reason]).toEqual(['processing', expect.stringMatching(reason)])
   })
 
   test('a keyed call is repeated after any number of time-outs', async () => {

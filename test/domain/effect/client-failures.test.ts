@@ -15,7 +15,6 @@ import { classifyFailure } from '../../../src/domain/provider/index.ts'
 import { type EffectOptions, providers } from '../../../src/index.ts'
 import { OnceError } from '../../../src/shared/errors.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
-import { readsKey } from '../../support/reads-key.ts'
 import { Shop } from '../job/cancel/cancel.cases.ts'
 import { answer } from './failure-setup.ts'
 
@@ -187,8 +186,12 @@ test.for([
   async ([delivery, first, isListed]) => {
     const statuses = [first, 200]
     const { url } = await served((_, response) => response.writeHead(statuses.shift() ?? 200).end('{}'))
-    const post = async () => await (await fetch(url, { method: 'POST' })).json()
-    const { end, codes } = await ran({ delivery, call: readsKey(() => post().then(post)) })
+    const post = async (key: string) =>
+      await (await fetch(url, { method: 'POST', headers: { 'idempotency-key': key } })).json()
+    const { end, codes } = await ran({
+      delivery,
+      call: (_, { idempotencyKey: key }) => post(key).then(() => post(key)),
+    })
     expect([end, codes.includes('call-unaccounted')]).toEqual(['done', isListed])
   },
 )

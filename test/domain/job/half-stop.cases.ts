@@ -86,7 +86,11 @@ export function halfStopCases(open: () => Store<unknown> | Promise<Store<unknown
   test('after half of its stop a worker begins no call or retry, and gives its jobs back without a failure', async () => {
     const { once } = appOn(await open())
     const { handlers, seen, calls, others } = scene()
-    const jobs = handlers.map(([name, handler]) => ({ name, kind: once.define(name, { handler }), wanted: job() }))
+    const jobs = handlers.map(([name, handler]) => ({
+      name,
+      kind: once.define(name, { handler, whenCancelled: 'end' }),
+      wanted: job(),
+    }))
     for (const { kind, wanted } of jobs) await kind.start(wanted)
     const worker = once.worker({ kinds: jobs.map(({ kind }) => kind), concurrency: 20, ...STOP })
     await worker.start()

@@ -47,10 +47,22 @@ test('the codes in the body of a failed Response reach the refusal', async () =>
   expect(JSON.stringify(await charging().run('keyed', change))).toContain('card_declined')
 })
 
-test('I11, B19: a Response is not stored as an empty result, and its charge counts as made', async () => {
+test('B19: the result of a successful Response is its JSON', async () => {
   const { key, run } = charging()
+  const outcome = await run('at-most-once', fetching)
+  expect(outcome.value).toMatchObject({ id: expect.any(String), reference: key })
+  expect([await run('at-most-once', fetching), setup.provider.count(key)]).toEqual([{ ...outcome, replayed: true }, 1])
+})
+
+test('I11, B19: a Response that cannot be read is not stored as an empty result, and its charge counts as made', async () => {
+  const { key, run } = charging()
+  const call: Change['call'] = async (request, context) => {
+    const response = (await fetching.call?.(request, context)) as unknown as Response
+    await response.text()
+    return response as unknown as { id: string }
+  }
   const message = expect.stringContaining('has happened')
-  await expect(run('at-most-once', fetching)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', message })
+  await expect(run('at-most-once', { call })).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', message })
   expect(setup.provider.count(key)).toBe(1)
 })
 

@@ -174,14 +174,16 @@ test('jobs that come one by one take one claim each', async () => {
     onEvent: ({ event }) => void (completed += Number(event === 'completed')),
   })
   await worker.start()
-  await worker.drain()
-  const claims = vi.spyOn(store.jobs, 'claimDue')
-  for (let count = 1; count <= 10; count++) {
+  const run = async (number: number) => {
     // The id of one key in 16 looks like that of a later run, and costs a second claim. Random keys would have any number of them.
-    await kind.start({ ...job(), key: `mail-${count}` })
-    await eventually('the job has ended', () => completed === count && worker.health().running === 0)
+    await kind.start({ ...job(), key: `mail-${number}` })
+    await eventually('the job has ended', () => completed === number && worker.health().running === 0)
   }
-  expect(claims.mock.calls.length).toBeLessThanOrEqual(12)
+  // The claims of the start may come before or after those of the first job.
+  await run(1)
+  const claims = vi.spyOn(store.jobs, 'claimDue')
+  for (let number = 2; number <= 11; number++) await run(number)
+  expect(claims.mock.calls.length).toBeLessThanOrEqual(11)
 })
 
 test('a run of `latest` that was started during the first one follows it without a poll', async () => {

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { found, type LiveOp, notApplied, rejected } from '../../../src/index.ts'
 import { passTime } from '../../../tools/testing/pass-time.ts'
-import { ACT, Gate, type Shop } from '../job/cancel/cancel.cases.ts'
+import { ACT, ENDS_EARLY, Gate, type Shop } from '../job/cancel/cancel.cases.ts'
 import { call, inOrder, listed, MONEY_BACK, undo } from '../job/ending/left.cases.ts'
 import { charge } from '../job/step/undo.cases.ts'
 import { DAY_MS } from '../job/wait/wait.cases.ts'
@@ -83,12 +83,20 @@ async function listedOf({ once }: Shop, job: string | undefined): Promise<string
 }
 
 export function refundJobCases(open: () => Shop): void {
-  function shopWith(handler: (op: Op, refund: Refund, other: Refund) => unknown, ofRefund?: (op: Op) => unknown) {
+  function shopWith(
+    handler: (op: Op, refund: Refund, other: Refund) => unknown,
+    ofRefund?: (op: Op) => unknown,
+    more: object = {},
+  ) {
     const shop = open()
     shop.name.scope = `shop-${shop.name.key}`
     const refund = refundOf(shop, ofRefund && { handler: ofRefund })
     const other = refundOf(shop, { handler: (_op, { id }) => void shop.apply(`other ${id}`) }, 'other')
-    const kind = orderOf(shop, (op) => handler(op, refund, other), { whenUnused: { paid: refund }, failuresMax: 1 })
+    const kind = orderOf(shop, (op) => handler(op, refund, other), {
+      whenUnused: { paid: refund },
+      failuresMax: 1,
+      ...more,
+    })
     return { shop, refund, kind, key: shop.name.key, ofA: { scope: refund.name, key: 'A' } }
   }
 
@@ -187,7 +195,8 @@ export function refundJobCases(open: () => Shop): void {
     ['a refund in a compensation', (op, _other, made) => undo('back', call('back', { ...MONEY_BACK, ...made }))(op)],
   ])('stays the only one: %s is refused before the payment is read', async ([, act]) => {
     const made = { call: () => shop.apply('called') }
-    const { shop, kind, key } = shopWith((op, _refund, other) => inOrder(() => act(op, other, made), reject)(op))
+    const handler = (op: Op, _refund: Refund, other: Refund) => inOrder(() => act(op, other, made), reject)(op)
+    const { shop, kind, key } = shopWith(handler, undefined, ENDS_EARLY)
     await expect(kind.run(kind.job(null))).rejects.toThrow('could refund a payment that whenUnused refunds too')
     expect(await shop.once.admin.show(shop.name)).toMatchObject({ state: 'parked' })
     await kind.deliver(key, 'paid', 'A')

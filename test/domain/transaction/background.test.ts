@@ -68,14 +68,14 @@ test.for(Object.entries(LOOPS))('a %s that a failed request has started has no c
   expect(seen.filter((context) => context !== undefined)).toEqual([])
 })
 
-test('a worker that is started outside a work keeps the context that the application has given it', async () => {
+test('a worker that is started outside a work has no context of its caller either', async () => {
   const once = createOnce({ store: memory() })
   let seen: string | undefined
   const kind = once.define('look', { handler: () => (seen = tenant.getStore() ?? 'none') })
   await tenant.run('acme', () => started(once.worker({ kinds: [kind] })))
   await kind.start(fresh())
   await eventually('the job has run', () => seen !== undefined)
-  expect(seen).toBe('acme')
+  expect(seen).toBe('none')
 })
 
 test('the handler of a runner that a failed request has started is not part of that request', async () => {

@@ -72,7 +72,7 @@ export function batchCases(open: () => Shop, hasBatches: boolean, isOneSession =
     ['throws', () => Promise.reject(DOWN)],
     ['returns rejected()', () => rejected('NO')],
     ['returns a Date', () => new Date()],
-    ['returns too much', () => 'x'.repeat(300_000)],
+    ['returns too much', () => 'x'.repeat(8 * 2 ** 20)],
   ])('a job whose handler %s fails alone, and counts one failure', async ([, bad]) => {
     const shop = open()
     const each = (job: Job) => (job.payload === 5 ? bad(job) : null)

@@ -23,6 +23,8 @@ import { sendingKey } from '../sending-key.ts'
 
 export const ACT = { actor: 'ada', reason: 'the customer called' }
 export const CANCELLED = { state: 'rejected', rejection: { code: 'CANCELLED' } } as const
+/** For a handler whose `op.onRejected` comes before its first step, and undoes nothing of its starter. */
+export const ENDS_EARLY = { whenCancelled: 'end' } as const
 export const DOWN: Error = new Error('the warehouse is down')
 const NO_ANSWER = Object.assign(new Error('no answer'), { status: 500 })
 
@@ -205,7 +207,7 @@ export function cancelCases(open: () => Shop): void {
     const kind = shop.define((op) => {
       op.onRejected('webhook', async () => shop.apply(await shop.once.admin.resolve(charge, found('late'), ACT)))
       return order(op)
-    })
+    }, ENDS_EARLY)
     await kind.run(shop.job).catch(() => {})
     await kind.cancel(shop.name)
     await shop.once.admin.resolve(charge, notApplied(), { ...ACT, againstEvidence: true })

@@ -33,20 +33,19 @@ test('a dry run says that a cancelled job may still make its call', async () => 
   expect(notices).toEqual([expect.stringContaining('A keyed call in doubt is repeated')])
 })
 
-test.for([
-  [undefined, ['early-compensation']],
-  ['end', []],
-] as const)(
-  'with whenCancelled %s, an early op.onRejected warns with %j, and a waiting job still ends at once',
-  async ([whenCancelled, codes]) => {
-    const shop = new Shop(inMemory())
-    const kind = shop.define(refunding(shop), { whenCancelled })
-    for (const key of ['order-1', 'order-2']) await kind.run({ ...shop.job, key })
-    await kind.start(shop.job)
-    expect([await kind.cancel(shop.name), shop.done]).toEqual(['cancelled', ['work', 'work']])
-    expect(shop.warnings.map(({ code }) => code)).toEqual(codes)
-  },
-)
+test("with whenCancelled: 'end', an early op.onRejected does not warn, and a waiting job still ends at once", async () => {
+  const shop = new Shop(inMemory())
+  const kind = shop.define(refunding(shop), { whenCancelled: 'end' })
+  for (const key of ['order-1', 'order-2']) await kind.run({ ...shop.job, key })
+  await kind.start(shop.job)
+  expect([await kind.cancel(shop.name), shop.done, shop.warnings]).toEqual(['cancelled', ['work', 'work'], []])
+})
+
+test('without whenCancelled, an early op.onRejected fails before the work of its handler', async () => {
+  const shop = new Shop(inMemory())
+  await expect(shop.define(refunding(shop)).run(shop.job)).rejects.toThrow('its kind needs whenCancelled')
+  expect(shop.done).toEqual([])
+})
 
 test('a second op.onRejected before the first step is refused, unless the job was started without the option', async () => {
   const shop = new Shop(inMemory())

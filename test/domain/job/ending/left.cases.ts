@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { idempotency } from '../../../../src/adapters/frameworks/fetch/index.ts'
 import { identify } from '../../../../src/domain/operation/identity.ts'
 import { type EffectOptions, type LiveOp, notApplied, rejected } from '../../../../src/index.ts'
-import { ACT, down, Gate, type Shop } from '../cancel/cancel.cases.ts'
+import { ACT, down, ENDS_EARLY, Gate, type Shop } from '../cancel/cancel.cases.ts'
 import { sendingKey } from '../sending-key.ts'
 
 type Op = LiveOp<unknown>
@@ -57,7 +57,7 @@ export async function listed(shop: Shop): Promise<string[]> {
 const run = (shop: Shop, handler: Step) => shop.once.run(shop.job, handler, { unordered: true })
 
 export async function cancelAfter(shop: Shop, ...steps: Step[]): Promise<void> {
-  const kind = shop.define(inOrder(...steps, write('ship', down)), { unordered: true })
+  const kind = shop.define(inOrder(...steps, write('ship', down)), { unordered: true, ...ENDS_EARLY })
   await expect(kind.run(shop.job)).rejects.toThrow()
   await kind.cancel(shop.name)
   expect(await kind.run(shop.job)).toMatchObject({ state: 'rejected' })

@@ -206,13 +206,22 @@ export function moneyCases(open: () => Shop): void {
   })
 
   test.for<[string, Step]>([
-    ['moves no money', write('unlock')],
+    ['only sends an alert', call('alert', { mayStay: true })],
     ['has its refund refused', (op) => call('x', { ...MONEY_BACK, ...refusal(400) })(op).catch(() => {})],
   ])('a failed step after a charge runs again if its `finally` %s', async ([, cleanUp]) => {
     const shop = open()
     const kind = shop.define(booking(shop, cleanUp))
     await expect(kind.run(shop.job)).rejects.toBe(DOWN)
     await passTime(shop.once, DAY_MS)
+    expect([(await kind.run(shop.job)).state, shop.done]).toEqual(['succeeded', ['seat']])
+  })
+
+  test('a failed step after a charge runs again after a redrive, if its `finally` writes and moves no money', async () => {
+    const shop = open()
+    const kind = shop.define(booking(shop, write('unlock')))
+    await expect(kind.run(shop.job)).rejects.toBe(DOWN)
+    expect([await stateOf(shop), shop.done]).toEqual(['parked', []])
+    await shop.once.admin.redrive(shop.name, ACT)
     expect([(await kind.run(shop.job)).state, shop.done]).toEqual(['succeeded', ['seat']])
   })
 

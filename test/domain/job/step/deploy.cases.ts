@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { type LiveOp, providers } from '../../../../src/index.ts'
 import { orderOf, workAll } from '../../payment/refund-shop.ts'
-import { ACT, down, type Shop } from '../cancel/cancel.cases.ts'
+import { ACT, down, ENDS_EARLY, type Shop } from '../cancel/cancel.cases.ts'
 import { call, inOrder, listed, MONEY, MONEY_BACK } from '../ending/left.cases.ts'
 import { passDays, rest, stateOf } from '../wait/loop.cases.ts'
 
@@ -121,8 +121,8 @@ export function deployCases(open: () => Shop): void {
   test('a compensation goes on with the handler that began it', async () => {
     const withUndo = (shop: Shop, work: () => unknown) =>
       inOrder((op) => op.onRejected('first', work), sale('charge')(shop))
-    const shop = await asleep((own) => withUndo(own, down))
-    await deploy(shop, withUndo(shop, down)).cancel(shop.name.key)
+    const shop = await asleep((own) => withUndo(own, down), ENDS_EARLY)
+    await deploy(shop, withUndo(shop, down), ENDS_EARLY).cancel(shop.name.key)
     await workAll(shop)
     listing(shop, [sale('charge')(shop), withUndo(shop, () => shop.apply('first'))])
     await shop.once.admin.redrive(shop.name, ACT)

@@ -93,6 +93,8 @@ export function eventIdTests(open: () => Promise<unknown>): void {
   /** The ids of the last tick, of its children with and without a key, and of a job that it adds. Each store starts them anew. */
   const ofTick = async (at: number, options?: object) => {
     const store = (await open()) as Store<unknown>
+    // The stores stand for restores of one backup, which has their name.
+    store.jobs.databaseName = () => 'restored'
     const once = onceOn(store, options)
     const ids: string[] = []
     const handler = (op: Op, _payload: string) =>

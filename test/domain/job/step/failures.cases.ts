@@ -44,6 +44,11 @@ export class Booking {
     this.failure = undefined
   }
 
+  redrive(): Promise<string> {
+    const { scope, key } = this.operation
+    return this.once.admin.redrive({ scope, key }, { actor: 'ada', reason: 'the seat is free' })
+  }
+
   seat(op: LiveOp<unknown>, type: 'transaction' | 'memo' = 'transaction'): Promise<void> {
     return op[type]('seat', () => {
       if (this.failure !== undefined) throw this.failure
@@ -60,11 +65,12 @@ export class Booking {
     await op.effect(name, { request: {}, delivery, patienceMs: 0, call })
   }
 
-  async seatAndUnlock(op: LiveOp<unknown>, crashes = false): Promise<void> {
+  /** @param delivery - With `at-least-once` the call may stay, so it compensates for nothing. */
+  async seatAndUnlock(op: LiveOp<unknown>, crashes = false, delivery: Delivery = 'at-least-once'): Promise<void> {
     try {
       await this.seat(op)
     } finally {
-      await this.call(op, 'unlock')
+      await this.call(op, 'unlock', delivery)
       if (crashes) await Promise.reject(CRASH)
     }
   }
@@ -124,15 +130,27 @@ export function failureCases(booking: () => Booking): void {
   })
 
   test.each([{}, { unordered: true }])(
-    'a failure that leaves the handler after `finally` is forgotten, with options %j',
+    'a failure that leaves the handler after a call that may stay is forgotten, with options %j',
     async (options) => {
       const b = booking()
       const handler = (op: LiveOp<unknown>) => b.seatAndUnlock(op)
       expect([await b.attempt(handler, options), await b.attempt(handler, options)]).toEqual(['TAKEN', 'TAKEN'])
       b.free()
       expect(await b.attempt(handler, options)).toBeUndefined()
-      expect(b.done).toEqual(['unlock', 'seat'])
-      expect(b.warnings.map(({ code }) => code)).toEqual(['failure-forgotten'])
+      expect([b.done, b.warnings]).toEqual([['unlock', 'seat'], []])
+    },
+  )
+
+  test.each([{}, { unordered: true }])(
+    'a failure that leaves the handler after a keyed call parks, and a redrive runs its step, with options %j',
+    async (options) => {
+      const b = booking()
+      const handler = (op: LiveOp<unknown>) => b.seatAndUnlock(op, false, 'keyed')
+      expect(await b.attempt(handler, options)).toBe('TAKEN')
+      b.free()
+      expect([await b.attempt(handler, options), await b.redrive()]).toEqual(['OPERATION_PARKED', 'redriven'])
+      expect([await b.attempt(handler, options), b.done]).toEqual([undefined, ['unlock', 'seat']])
+      expect(b.warnings.map(({ code }) => code)).toEqual(['job-parked'])
     },
   )
 
@@ -148,6 +166,20 @@ export function failureCases(booking: () => Booking): void {
     expect(await b.attempt(handler)).toBe(failure.code)
     expect(await b.attempt(handler)).toBeUndefined()
     expect(b.done).toEqual(['unlock', 'seat'])
+  })
+
+  test.each([
+    ['stored', new Taken()],
+    ['retryable', new OnceError('TOO_BUSY', 'slow')],
+  ])('a %s failure also parks if a crash came after its keyed call', async (_what, failure) => {
+    const b = booking()
+    b.failure = failure
+    const handler = (op: LiveOp<unknown>) => b.seatAndUnlock(op, op.fence === 1n, 'keyed')
+    await b.attempt(handler)
+    b.free()
+    await b.attempt(handler)
+    expect([await b.attempt(handler), await b.redrive()]).toEqual(['OPERATION_PARKED', 'redriven'])
+    expect([await b.attempt(handler), b.done]).toEqual([undefined, ['unlock', 'seat']])
   })
 
   test.each([

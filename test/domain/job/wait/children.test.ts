@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { pauseMs } from '../../../../src/domain/job/step/looks.ts'
 import { type LiveOp, rejected } from '../../../../src/index.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
-import { Shop } from '../cancel/cancel.cases.ts'
+import { ENDS_EARLY, Shop } from '../cancel/cancel.cases.ts'
 import { childrenCases } from './children.cases.ts'
 import { DAY_MS } from './wait.cases.ts'
 
@@ -45,5 +45,5 @@ test.for<[string, (op: Op, kind: never) => unknown]>([
 ])('a wrong call fails with "%s"', async ([message, handler]) => {
   const shop = open()
   const part = shop.once.define('part', { handler() {} })
-  await expect(shop.define((op) => handler(op, part as never)).run(shop.job)).rejects.toThrow(message)
+  await expect(shop.define((op) => handler(op, part as never), ENDS_EARLY).run(shop.job)).rejects.toThrow(message)
 })

@@ -4,7 +4,7 @@ import { type LiveOp, notApplied, rejected } from '../../../../src/index.ts'
 import { passTime } from '../../../../tools/testing/pass-time.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { orderOf, type Refund, refundOf, workAll } from '../../payment/refund-shop.ts'
-import { ACT, DOWN, Gate, type Shop } from '../cancel/cancel.cases.ts'
+import { ACT, DOWN, ENDS_EARLY, Gate, type Shop } from '../cancel/cancel.cases.ts'
 import { call, inOrder, listed, MONEY, MONEY_BACK, undo } from '../ending/left.cases.ts'
 import { DAY_MS, event } from './wait.cases.ts'
 
@@ -41,6 +41,9 @@ const HANDLERS = {
   'mails about the refund': inOrder(undo('mail', call('refund-mail', { mayStay: true })), sell),
   'rejects later': inOrder(wait, nap, reject),
 }
+
+/** Their compensation comes before their first step. */
+const EARLY: readonly string[] = ['compensates with an undeclared call', 'mails about the refund']
 
 /** The job, the acts after its start, and the end. A and B deliver these payments. */
 const STORIES: readonly (readonly [keyof typeof HANDLERS, string, string])[] = [
@@ -91,17 +94,17 @@ const STORIES: readonly (readonly [keyof typeof HANDLERS, string, string])[] = [
 ]
 
 export function deliverCases(open: () => Shop): void {
-  async function started(handler: (op: Op, refund: Refund) => unknown) {
+  async function started(handler: (op: Op, refund: Refund) => unknown, more: object = {}) {
     const shop = open()
     shop.name.scope = `shop-${shop.name.key}`
     const refund = refundOf(shop)
-    const kind = orderOf(shop, (op) => handler(op, refund), { whenUnused: { paid: refund } })
+    const kind = orderOf(shop, (op) => handler(op, refund), { whenUnused: { paid: refund }, ...more })
     await kind.add(null)
     return { shop, refund, kind, key: shop.name.key }
   }
 
   test.for(STORIES)('a job that %s, after "%s": %s', async ([handler, story, end]) => {
-    const { shop, refund, kind, key } = await started(HANDLERS[handler])
+    const { shop, refund, kind, key } = await started(HANDLERS[handler], EARLY.includes(handler) ? ENDS_EARLY : {})
     const { admin } = shop.once
     const thrown: string[] = []
     const pay = (id: string) =>
@@ -137,7 +140,10 @@ export function deliverCases(open: () => Shop): void {
     ['after its time-out', inOrder((op) => op.waitFor('paid', { timeoutMs: 0 }), reject)],
   ] as const)('a payment is refunded if it arrives while a job compensates %s', async ([, rest]) => {
     const gate = new Gate()
-    const { shop, kind, key } = await started(inOrder((op) => op.onRejected('slow', () => gate.pass()), rest))
+    const { shop, kind, key } = await started(
+      inOrder((op) => op.onRejected('slow', () => gate.pass()), rest),
+      ENDS_EARLY,
+    )
     const working = workAll(shop)
     await gate.reached
     await kind.deliver(key, 'paid', 'A').finally(gate.open)

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { found, type LiveKind, type LiveOp, notApplied, rejected, type SignalName } from '../../../../src/index.ts'
 import { passTime } from '../../../../tools/testing/pass-time.ts'
-import { ACT, CANCELLED, down, Gate, type Shop } from '../cancel/cancel.cases.ts'
+import { ACT, CANCELLED, down, ENDS_EARLY, Gate, type Shop } from '../cancel/cancel.cases.ts'
 import { call, idOf, inOrder, listed, MONEY, REFUND, undo } from '../ending/left.cases.ts'
 
 type Op = LiveOp<unknown>
@@ -25,8 +25,12 @@ export async function awaitPayment(op: Op): Promise<unknown> {
 }
 
 /** Runs the job up to its wait. */
-export async function waiting(shop: Shop, handler: (op: Op) => unknown = awaitPayment): Promise<Kind> {
-  const kind = shop.define(handler)
+export async function waiting(
+  shop: Shop,
+  handler: (op: Op) => unknown = awaitPayment,
+  options: object = {},
+): Promise<Kind> {
+  const kind = shop.define(handler, options)
   await expect(kind.run(shop.job)).rejects.toMatchObject({ code: 'OPERATION_IN_PROGRESS' })
   return kind
 }
@@ -162,6 +166,7 @@ export function waitCases(open: () => Shop): void {
         undo('void', (op) => op.waitFor('voided', { timeoutMs: DAY_MS })),
         awaitPayment,
       ),
+      ENDS_EARLY,
     )
     await kind.cancel(shop.name)
     expect(await kind.signal(shop.name, PAID, PAYMENT)).toBe('ended')
@@ -180,6 +185,7 @@ export function waitCases(open: () => Shop): void {
         (op) => op.sleep('first', DAY_MS),
         awaitPayment,
       ),
+      ENDS_EARLY,
     )
     await kind.cancel(shop.name)
     const voidInVain = () => kind.signal(shop.name, 'voided', undefined).then(down)

@@ -27,7 +27,7 @@ export const endingScenarios: readonly RunScenario[] = [
       ),
   },
   {
-    name: 'I12: a retry gets the failure of a step that the handler caught, and repeats one that it threw after `finally`',
+    name: 'I12: a retry gets the failure of a step that the handler caught, and repeats one that it threw after an alert',
     run: (adapter, world) =>
       staged(
         adapter,
@@ -42,7 +42,8 @@ export const endingScenarios: readonly RunScenario[] = [
           try {
             await failsFirst('thrown')
           } finally {
-            await stage.charge(call)
+            const alert = () => stage.calls.push('alert')
+            await call.once.op.effect('alert', { request: null, delivery: 'at-least-once', call: alert })
           }
           return { status: 201, body: String(caught) }
         },
