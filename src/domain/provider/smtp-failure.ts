@@ -16,7 +16,7 @@ const OF_MAIL = /^\d+[ -]5\.(1\.([1-6]|10)|2\.[1-3]|3\.4|6\.\d+)\b/
 const OF_ACCOUNT =
   /^53|^\d+[ -]5\.(7\.\d+|4\.5|1\.(7|8|90))\b|authenticat|relay|sender|sending|from address|not verified|quota|limit exceeded|rate limit/i
 /** Microsoft 365 checks the sender's mailbox and rights in this stage, and reports them with the codes of a recipient's. */
-const OF_SUBMISSION = /STOREDRV\.Submission(?!.*(size|MaxSubmission|recipient))/is
+const OF_SUBMISSION = /^(?!.*(size|MaxSubmission|recipient)).*STOREDRV\.Submission/is
 /** A word in an address says nothing about the cause. */
 const ADDRESS = /[^\s@]{1,64}@\S+/g
 /** Nodemailer refuses an address or a size itself. Its other errors with the command `API` have not completed a mail either. */
