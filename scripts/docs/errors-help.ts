@@ -185,7 +185,7 @@ first one has returned.`,
 operation of \`once.run\` stays open, and a retry continues it.`,
 
   OUTCOME_TOO_LARGE: `
-**Cause.** The callback returned more than \`outcomeBytesMax\`, 256 KiB by default. Or a job was started with a payload
+**Cause.** The callback returned more than \`outcomeBytesMax\`, 256 KiB by default. Or a job's payload or result is
 above \`jobPayloadBytesMax\`, 8 MiB by default. The message names the value and its limit.
 
 **What to do.** Return an id instead of the content, or raise that option of \`createOnce\`. The transaction was rolled back;

@@ -229,7 +229,7 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorFacts>> = {
     false,
     false,
     null,
-    'The result is larger than `outcomeBytesMax`, or the payload of a job is larger than `jobPayloadBytesMax`.',
+    'The result is larger than `outcomeBytesMax`, or the payload or result of a job is larger than `jobPayloadBytesMax`.',
     'Return a reference to the data instead of the data, or raise `outcomeBytesMax` of createOnce().',
   ),
   SCHEMA_MISSING: facts(

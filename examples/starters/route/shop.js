@@ -22,9 +22,8 @@ export function openShop(pool, sendMail) {
     handler: (op, order) =>
       op.effect('send', {
         request: order,
-        // If your client takes no key, like Nodemailer, write sendMail(order) and 'at-least-once'.
-        call: (order, { idempotencyKey }) => sendMail(order, { idempotencyKey }),
-        delivery: 'keyed',
+        call: sendMail, // gets the order and { idempotencyKey, signal }
+        delivery: 'keyed', // 'at-least-once' if your client takes no key, like Nodemailer
       }),
   })
 

@@ -73,7 +73,9 @@ export interface EffectOptions<Request, Result> {
    * @remarks
    * A returned `Error`, a returned response without a 2xx, and `{ error }` in place of the data count as thrown errors. To go on after a
    * refusal, catch `EffectRefused`, or return data of your own, such as `{ isSent: false }`.
-   * If the body may not be JSON, such as a plain `OK`, end with `return response.ok ? null : response`.
+   *
+   * A successful `Response` is read: the result is its JSON, its plain text, or undefined if it is empty. Any other body makes the operation
+   * `unknown`. The compiler still sees a `Response`, so cast the result. `keep` gets the `Response` itself, and has to read it.
    *
    * Read a stream to its end here. With Anthropic's SDK, return `anthropic.messages.stream(message, { signal }).finalMessage()`.
    * `streamText` of `ai` throws no errors, so read its `stream`, and throw the `error` of each part whose type is `error`.
@@ -94,13 +96,14 @@ export interface EffectOptions<Request, Result> {
   readonly delivery: Delivery
   /**
    * Your own key for the provider, such as `invoice:8812`. It is passed on unchanged, and must have the length and characters
-   * that the provider accepts. Default: a key derived from the operation and the name of the effect.
+   * that the provider accepts. Default: a key derived from the database, the operation and the name of the effect.
    *
    * @remarks
    * Set it if people search for the call at the provider, or if another system may make the same call. The provider drops such a call only
    * while it remembers the key.
    * - Each key must stand for exactly one call. Include the tenant if ids repeat, and use another key for a refund or after a decline.
    * - It is stored unencrypted, so keep personal data out of it.
+   * - As with a derived key, a call whose HTTP requests lack it is not repeated in doubt.
    * - If a later attempt computes another key, the stored one is used. So send `idempotencyKey`, not your variable.
    * - A redrive keeps the key, so the provider may repeat a refusal until it forgets the key. The retry after a wrong "not applied" keeps it
    *   too, and charges again if the provider has forgotten it.
