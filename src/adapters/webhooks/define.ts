@@ -150,11 +150,11 @@ export function defineProvider<Payload>(description: Description, options: Optio
       if (response !== undefined) return { kind: 'handshake', response }
       const isParsed = typeof whole.payload === 'object' && whole.payload !== null
       if (!isParsed && description.takesOther?.(text) !== true) return UNPARSED
-      const skipped = live !== undefined && description.isLive?.(whole) === !live ? skippedMode(live) : undefined
+      const isOtherMode = live !== undefined && description.isLive?.(whole) === !live
       const chosen = { ...description, id, formerId, type }
-      const events = await eventsOf<Payload>(chosen, whole, skipped)
+      const events = await eventsOf<Payload>(chosen, whole, isOtherMode)
       if (text === post) return { ...reading, events }
-      const garbled = await eventsOf(chosen, { ...post, payload: parse(post) }, skipped).catch(() => [])
+      const garbled = await eventsOf(chosen, { ...post, payload: parse(post) }, isOtherMode).catch(() => [])
       return { ...reading, events: events.map((one, at) => withFormer(one, garbled[at])) }
     },
   }
@@ -189,11 +189,11 @@ function identityOf(description: Description, { id }: Options): Pick<Description
 async function eventsOf<Payload>(
   description: Description,
   whole: Delivery<unknown>,
-  skipped: string | undefined,
+  isOtherMode: boolean,
 ): Promise<ReadEvent<Payload>[]> {
   const events: ReadEvent<Payload>[] = []
   for (const payload of (await description.events?.(whole)) ?? [whole.payload]) {
-    events.push(await eventOf(description, { ...whole, payload }, skipped))
+    events.push(await eventOf(description, { ...whole, payload }, isOtherMode))
   }
   return events
 }
@@ -208,15 +208,15 @@ function withFormer<Payload>(event: ReadEvent<Payload>, garbled: ReadEvent<unkno
 async function eventOf<Payload>(
   description: Description,
   delivery: Delivery<unknown>,
-  skipped: string | undefined,
+  isOtherMode: boolean,
 ): Promise<ReadEvent<Payload>> {
   const unknown = { id: undefined, type: undefined, subtype: undefined, account: undefined, madeAt: undefined }
-  let event: ReadEvent<Payload> = { ...unknown, payload: delivery.payload as Payload, skipped }
+  let event: ReadEvent<Payload> = { ...unknown, payload: delivery.payload as Payload, isOtherMode }
   try {
     const type = textOf(description.type?.(delivery))
     const action = textOf(description.action?.(delivery))
     event = { ...event, type, subtype: type === undefined || action === undefined ? undefined : `${type}.${action}` }
-    const id = idOf(skipped === undefined ? await description.id(delivery) : undefined)
+    const id = idOf(isOtherMode ? undefined : await description.id(delivery))
     const account = textOf(description.account?.(delivery))
     const former = id === undefined ? undefined : formerOf(description, delivery, { id, account })
     return { ...event, id, account, former, madeAt: dateOf(description.time?.(delivery)) }
@@ -254,10 +254,6 @@ function textOf(value: unknown): string | undefined {
 function dateOf(time: unknown): Date | undefined {
   const atMs = plausible(time instanceof Date ? time.getTime() : instantOf(textOf(time) ?? ''))
   return atMs === undefined ? undefined : new Date(atMs)
-}
-
-function skippedMode(live: boolean): string {
-  return `acknowledged a ${live ? 'test' : 'live'} event without running it, because you set live: ${live}.`
 }
 
 function signed(

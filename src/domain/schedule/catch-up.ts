@@ -11,6 +11,8 @@ export type CatchUp = 'all' | 'last' | 'none'
 export interface CatchUpPolicy {
   readonly catchUp: CatchUp
   readonly catchUpMaxMs: number | undefined
+  /** The program has set `catchUp`. */
+  readonly isStated?: boolean | undefined
 }
 
 /** How far the latest tick may lie back, at most and by default. */
@@ -40,6 +42,12 @@ export function dueTicks(
   if (catchUp === 'none') return schedule.between(from(LATE_MS), now, TICKS_MAX)
   const ticks = catchUp === 'all' ? schedule.between(from(catchUpMaxMs ?? ALL_BACK_MS), now, TICKS_MAX) : []
   return ticks.length > 0 ? ticks : lastTick(schedule, from(catchUpMaxMs ?? BACK_MAX_MS), now)
+}
+
+/** Whether the program's own options leave out the late ticks before `due`, so that no default has a part in it. */
+export function isIntended({ catchUp, catchUpMaxMs, isStated }: CatchUpPolicy, due: readonly Tick[]): boolean {
+  const needsNoBound = catchUp === 'none' || (catchUp === 'last' && due.length > 0)
+  return isStated === true && (needsNoBound || catchUpMaxMs !== undefined)
 }
 
 /**

@@ -109,5 +109,6 @@ function settingsOf<Tx, Payload>(name: string, options: SchedulerOptions<Tx, Pay
   }
   const scope = options.scope ?? 'schedule'
   const identity = progressOf('schedule', scope, name)
-  return { times, schedule, policy: { catchUp, catchUpMaxMs }, overlap, pollMs, scope, identity }
+  const policy = { catchUp, catchUpMaxMs, isStated: options.catchUp !== undefined }
+  return { times, schedule, policy, overlap, pollMs, scope, identity }
 }

@@ -50,8 +50,8 @@ export interface ReadEvent<Payload> extends Pick<WebhookEvent<Payload>, 'type' |
   readonly madeAt: Date | undefined
   /** Set if release 0.2.0 gave the event another id, account or payload. */
   readonly former?: (Pick<WebhookEvent, 'id' | 'account'> & { readonly payload?: unknown }) | undefined
-  /** Why the event must be acknowledged without running, as a sentence for the log. */
-  readonly skipped: string | undefined
+  /** The option `live` excludes the event, so it is acknowledged without running. */
+  readonly isOtherMode: boolean
   /** Set if a function of the provider's options threw for this event. */
   readonly failure?: { readonly error: unknown } | undefined
 }

@@ -168,7 +168,6 @@ describe.concurrent('without a listener of the part', () => {
   test.each([
     ['tick-failed', { payload: fail }, /RangeError at/],
     ['tick-failed', { payload: () => new Map() }, /plain JSON/],
-    ['tick-skipped', { payload: null, overlap: 'skip' as const }, /previous job is unfinished/],
   ])('a schedule reports %s', async (code, options, words) => {
     const { once, line } = observed(memory())
     const kind = once.define('bill', charging({}))

@@ -37,11 +37,7 @@ test.for<[string, Options, string[]]>([
 ])('after downtime, catchUp %s reports the ticks that it leaves out, once', async ([, options, expected]) => {
   const store = storeAt('2026-03-10T09:30Z')
   expect((await runAt(store, '2026-03-10T09:30Z', options)).told).toEqual([])
-  const { told, warnings } = await runAt(store, '2026-03-10T12:30Z', options)
-  expect(told).toEqual(expected)
-  expect(warnings).toEqual(
-    expected.filter((line) => line.startsWith('late')).map(() => expect.stringMatching(/^tick-missed: .*catchUp/)),
-  )
+  expect((await runAt(store, '2026-03-10T12:30Z', options)).told).toEqual(expected)
   expect((await runAt(store, '2026-03-10T12:30Z', options)).told).toEqual([])
 })
 
@@ -58,6 +54,21 @@ test.for<[string, Partial<Options>, string[]]>([
   expect((await runAt(store, '2026-08-22T09:00Z', options)).told).toEqual([])
 })
 
+test.for<[Options, number]>([
+  [HOURLY, 1],
+  [{ ...HOURLY, catchUp: 'last' }, 0],
+  [{ ...HOURLY, catchUp: 'none' }, 0],
+  [{ ...HOURLY, catchUp: 'all' }, 1],
+  [{ ...HOURLY, catchUp: 'all', catchUpMaxMs: 7_200_000 }, 0],
+  [{ cron: '0 0 1 4 *', catchUp: 'last' }, 1],
+])('late ticks cause a warning only if a default has left them out: %j', async ([options, count]) => {
+  const store = storeAt('2026-03-10T09:30Z')
+  await runAt(store, '2026-03-10T09:30Z', options)
+  const { told, warnings } = await runAt(store, '2026-06-10T12:30Z', options)
+  expect(told).toContainEqual(expect.stringMatching(/^late/))
+  expect(warnings).toEqual(Array(count).fill(expect.stringMatching(/^tick-missed: .*catchUp/)))
+})
+
 test('by default, catchUp all starts the ticks of only the last day', async () => {
   const options = { cron: '0 */12 * * *', catchUp: 'all' } as const
   const store = storeAt('2026-03-01T01:00Z')
@@ -66,15 +77,13 @@ test('by default, catchUp all starts the ticks of only the last day', async () =
   expect(told).toEqual(['ticked 10T00:00', 'ticked 10T12:00', 'late 17 01T12:00 09T12:00'])
 })
 
-test('overlap skip names each tick that it leaves out', async () => {
+test('overlap skip names each tick that it leaves out, and does not warn', async () => {
   const options = { everyMs: 30_000, catchUp: 'none', overlap: 'skip' } as const
   const store = storeAt('2026-03-10T09:00Z')
   for (const time of ['09:00:01', '09:00:31']) await runAt(store, `2026-03-10T${time}Z`, options)
-  expect((await runAt(store, '2026-03-10T09:02:31Z', options)).told).toEqual([
-    'overlap 1 10T09:02 10T09:02',
-    'overlap 1 10T09:02 10T09:02',
-    'late 2 10T09:01 10T09:01',
-  ])
+  const { told, warnings } = await runAt(store, '2026-03-10T09:02:31Z', options)
+  expect(warnings).toEqual([])
+  expect(told).toEqual(['overlap 1 10T09:02 10T09:02', 'overlap 1 10T09:02 10T09:02', 'late 2 10T09:01 10T09:01'])
 })
 
 test('changed times report their ticks before the deploy, and those that the former times have missed', async () => {

@@ -251,7 +251,7 @@ async function overlapping(name: string, overlap: 'skip' | 'replace', first: (op
     await n.schedule.stop()
     await worker.drain()
   }
-  return { ran, warned: n.warned, outcome, told, end }
+  return { ran, outcome, told, end }
 }
 
 function latch(): { readonly opened: Promise<void>; open(): void } {
@@ -311,7 +311,6 @@ test.concurrent('SC52, SC47, I5: with overlap replace the older run is ended: it
   await eventually('it was replaced', () => n.told('replaced').length === 1)
   const [first, second] = [n.ran[0] as string, n.told('replaced')[0]?.tick.at.toISOString()]
   expect(n.told('replaced')[0]?.earlier).toBe('ended')
-  expect(n.warned).toContain('tick-skipped')
   await eventually('the next has run', () => new Set(n.ran).size >= 2)
   go.open()
   await done.opened

@@ -45,13 +45,10 @@ describe.concurrent('warnings about messages', () => {
     await next.warned('no-handler', /"order.packed"/)
   })
 
-  test.for([
-    [{ otherTypes: 'ignore' }, 'type-ignored', /"order.packed"/],
-    [{ otherTypes: 'quarantine' }, 'consumer-quarantined', /no handler.*redrive/],
-  ] as const)('%j is reported', async ([options, code, words], context) => {
-    const { add, warned } = shop(context, options)
+  test("otherTypes: 'quarantine' is reported", async (context) => {
+    const { add, warned } = shop(context, { otherTypes: 'quarantine' })
     await add('order.packed')
-    await warned(code, words)
+    await warned('consumer-quarantined', /no handler.*redrive/)
   })
 
   test('a failing handler is reported with its place, and so is the key that it stops', async (context) => {

@@ -44,12 +44,12 @@ test.for(['charge.updated', 'v1.charge.updated', `v2.${SNAPSHOT}`])(
 )
 
 test.for([
-  ["with whenOtherStyle: 'ignore'", stripeWith({ whenOtherStyle: 'ignore' }), []],
-  ['in the other mode', stripeWith({ live: true }), ['webhook-skipped']],
-  ['from another provider', svix({ secrets }), []],
-] as const)('the other style is acknowledged %s', async ([, from, expected]) => {
+  ["with whenOtherStyle: 'ignore'", stripeWith({ whenOtherStyle: 'ignore' })],
+  ['in the other mode', stripeWith({ live: true })],
+  ['from another provider', svix({ secrets })],
+] as const)('the other style is acknowledged %s', async ([, from]) => {
   const { send, ran, warnings } = routeFor([SNAPSHOT], from)
-  expect([await send(THIN), ran, warnings]).toEqual([200, [], expected])
+  expect([await send(THIN), ran, warnings]).toEqual([200, [], []])
 })
 
 test('a wrong whenOtherStyle is refused', () => {
