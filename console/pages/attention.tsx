@@ -42,6 +42,7 @@ const NEEDS_ACT = [
   'unaccounted',
   'quarantined',
   'dead-letters',
+  'ticks-missed',
   'other-cluster',
   'commits-lost',
 ]
@@ -222,6 +223,7 @@ function Links({ group }: { readonly group: Group }) {
 
 function Findings({ findings, since }: { readonly findings: readonly Finding[]; readonly since: Since }) {
   if (findings[0]?.pause) return <Pauses rows={findings.flatMap(({ pause }) => pause ?? [])} />
+  if (findings[0]?.ticks) return <MissedTicks findings={findings} />
   return (
     <Table
       label={problemTitleOf(findings[0]?.state ?? '', findings[0]?.of)}
@@ -233,6 +235,40 @@ function Findings({ findings, since }: { readonly findings: readonly Finding[]; 
         ['Since', ({ oldestMs }) => since(oldestMs), 'tight'],
         ['Reported by', ({ process }) => <span class="muted">{process && `process ${visible(process)}`}</span>, 'wide'],
         ['Actions', (finding) => <FindingLinks {...finding} />, 'actions'],
+      ]}
+    />
+  )
+}
+
+function MissedTicks({ findings }: { readonly findings: readonly Finding[] }) {
+  return (
+    <Table
+      label={problemTitleOf('ticks-missed')}
+      rows={findings}
+      keyOf={({ name, scope }) => `${name} ${scope}`}
+      columns={[
+        ['Schedule', ({ name }) => <Name text={name} />],
+        ['Scope', ({ scope = '' }) => <Name text={scope} />],
+        ['Count', ({ count = 0, ticks }) => `${number(count)}${ticks?.isCut ? '+' : ''} in all`, 'tight'],
+        [
+          'First',
+          ({ ticks }) => (
+            <>
+              from <Time atMs={ticks && Date.parse(ticks.first)} />
+            </>
+          ),
+          'tight',
+        ],
+        [
+          'Last',
+          ({ ticks }) => (
+            <>
+              to <Time atMs={ticks && Date.parse(ticks.last)} />
+            </>
+          ),
+          'tight',
+        ],
+        ['State', ({ ticks }) => (ticks?.isQueued ? 'queued' : 'needs a person'), 'tight'],
       ]}
     />
   )

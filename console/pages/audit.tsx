@@ -24,6 +24,8 @@ const ACTS = [
   'signal',
   'pause',
   'resume',
+  'catchUp',
+  'dismiss',
   'finish',
   'acceptChanged',
   'rerun',

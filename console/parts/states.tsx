@@ -42,6 +42,7 @@ const PROBLEM_TITLES: Readonly<Record<StandstillState | FindingState, string>> =
   'purge-overdue': 'The purge is overdue',
   'schedule-late': 'Late schedules',
   'schedule-shared': 'Schedules that wait for another kind',
+  'ticks-missed': 'Missed ticks of schedules',
   'work-hangs': 'Handlers that hang',
   'queue-unread': 'Queues without a consumer',
   'queue-stalled': 'Partitions that do not move',

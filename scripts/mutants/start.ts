@@ -2,6 +2,7 @@
 import { inFile, type Mutant } from './mutant.ts'
 
 const MANY = 'test/domain/job/start-many.test.ts'
+const LISTED = 'test/domain/schedule/listed-ticks.test.ts'
 
 export const startMutants: readonly Mutant[] = [
   ...inFile('src/domain/job/start-many.ts', {
@@ -30,6 +31,22 @@ export const startMutants: readonly Mutant[] = [
       'resolve()',
       'test/domain/schedule/start.test.ts',
       'start waits for more ticks than one transaction takes',
+    ],
+  }),
+  ...inFile('src/domain/schedule/defined-schedule.ts', {
+    'missed-ticks-are-not-listed': [
+      "!isStated && typeof options.payload === 'function'",
+      'false',
+      LISTED,
+      'listed once, and each starts once',
+    ],
+  }),
+  ...inFile('src/domain/schedule/listed-ticks.ts', {
+    'missed-ranges-merge-over-started-ticks': [
+      'sumOf(all.slice(0, 2))',
+      '{ ...sumOf(all.slice(0, 2)), times }',
+      LISTED,
+      'no tick that had a job starts again',
     ],
   }),
   ...inFile('src/domain/schedule/database-access-limit.ts', {

@@ -21,6 +21,7 @@ const DONE: readonly string[] = [
   'cancelling',
   'accounted',
   'discarded',
+  'dismissed',
   'undone',
   'delivered',
   'early',

@@ -29,6 +29,7 @@ import { message } from './reading/message.ts'
 import { refusedJobs } from './refused/list.ts'
 import { accountFor } from './repair/account-for-calls.ts'
 import { cancel } from './repair/cancel.ts'
+import { catchUp } from './repair/catch-up.ts'
 import { adopt, resetCopy } from './repair/database-move.ts'
 import { finish } from './repair/finish-by-job.ts'
 import { discardMessages, quarantined, redriveMessages } from './repair/quarantine.ts'
@@ -107,6 +108,7 @@ export function createAdminMethods<Tx>(
     undo: async (...given) => waking(workers, await acting('undo', given, () => undo(engine, ...given))),
     purge: (options) => reading(() => purge(engine, options)),
     retire: (reference) => reading(() => retire(engine, reference)),
+    catchUp: (...given) => acting('catchUp', given, () => reading(() => catchUp(engine, ...given))),
     erase: (...given) => acting('erase', given, () => reading(() => erase(engine, ...given))),
     adopt: async (options) => waking(relays, await acting('adopt', [options], () => adopt(store, options))),
     resetCopy: (options) => acting('resetCopy', [options], () => resetCopy(store, options)),

@@ -47,6 +47,7 @@ const LATER = [
   'undo',
   'purge',
   'retire',
+  'catchUp',
   'erase',
   'adopt',
   'resetCopy',

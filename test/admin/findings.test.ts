@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { adviceFor, FINDING_STEPS } from '../../src/admin/inspection/advice.ts'
 import { findingsIn } from '../../src/admin/inspection/handler-and-queue-findings.ts'
 import type { ProcessPart, ProcessRow } from '../../src/contracts/store/process-rows.ts'
-import { scheduleLateness } from '../../src/domain/schedule/lateness.ts'
+import { scheduleLateness, storedSchedules } from '../../src/domain/schedule/lateness.ts'
 import { createOnce } from '../../src/index.ts'
 import { memory } from '../../tools/memory/store/index.ts'
 import { writeRow } from '../support/process-rows.ts'
@@ -27,7 +27,7 @@ test('a stopped schedule is late until it runs again or is retired, and retiring
   // The clock then stands half an hour from each tick.
   store.database.advance(1.5 * HOUR_MS - (store.database.now() % HOUR_MS))
   for (const scope of ['a', 'b', 'c']) await visit(scope)
-  expect(await scheduleLateness(store)).toMatchObject([{ name: 'hourly', lateMs: 0, count: 0 }])
+  expect(scheduleLateness(await storedSchedules(store))).toMatchObject([{ name: 'hourly', lateMs: 0, count: 0 }])
   store.database.advance(HOUR_MS)
   await visit('a')
   store.database.advance(HOUR_MS)

@@ -267,6 +267,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'once.admin.pause': act(() => admin.pause({ kind: 'missing' }, { ...by, forMs: 1, onNotice() {} })),
     'once.admin.resume': act(() => admin.resume({ kind: 'missing' }, by)),
     'once.admin.retire': refused('once.admin.retire', () => admin.retire({ schedule: 'missing' })),
+    'once.admin.catchUp': refused('once.admin.catchUp', () => admin.catchUp({ schedule: 'missing' }, by)),
     'once.admin.horizons': reads(() => admin.horizons()),
     'once.admin.processes': reads(() => admin.processes()),
     'once.admin.routeCounts': local(() => admin.routeCounts()),

@@ -326,6 +326,15 @@ groups:
             list names the schedule as schedule-shared. Finish the deploy, or use one schema for each service.
           runbook: docs/operate/monitor.md#alerts
 
+      - alert: OnceTicksMissed
+        expr: max without (instance, pod) (effectively_once_standstills{place="operations", state="ticks-missed"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Ticks of a schedule got no job.
+          description: >-
+            list names the schedule as ticks-missed. Start their jobs with catch-up NAME, or add --dismiss.
+          runbook: docs/jobs/schedules.md#missed-ticks
+
       # A new process reports its kinds only after a minute.
       - alert: OnceJobsStranded
         expr: max without (instance, pod) (effectively_once_standstills{place="operations", state="no-handler"}) > 0

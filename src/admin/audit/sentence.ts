@@ -49,6 +49,8 @@ const DEEDS: ReadonlyMap<string, string> = new Map(
     'listener.resume': 'resumed the listener',
     'consumer.pause': 'paused the consumer',
     'consumer.resume': 'resumed the consumer',
+    'schedule.catchUp': 'queued the missed ticks',
+    'schedule.dismiss': 'dismissed the missed ticks',
     'database.account': 'accepted the lost commits',
     'database.adopt': 'adopted the database',
     'database.reset': 'reset the copy of the database',
@@ -66,13 +68,17 @@ export function actSentence(entry: AuditEntry & { readonly detail?: string | nul
   const { act, actor, reason, detail } = entry
   const undone = /^\w+\.(\w+)\.undo$/.exec(act)?.[1]
   const deed = DEEDS.get(act) ?? (undone === undefined ? `did ${act}` : `took back the ${undone}`)
-  const { messageId, quarantine, proof, run, forMs } = Object(JSON.parse(detail ?? '{}')) as Record<string, unknown>
+  const { messageId, quarantine, proof, run, forMs, ticks } = Object(JSON.parse(detail ?? '{}')) as Record<
+    string,
+    unknown
+  >
   const words = [
     `${actor} ${deed}`,
     act === 'effect.resolve' && PROOFS.get(proof),
     typeof messageId === 'string' && messageId,
     typeof run === 'string' && run,
     typeof forMs === 'number' && `for ${age(forMs)}`,
+    typeof ticks === 'string' && `(${ticks})`,
     // `undo` takes this number.
     (typeof quarantine === 'string' || typeof quarantine === 'number') && `(ID ${quarantine})`,
   ]

@@ -144,6 +144,11 @@ export const FINDING_STEPS: Record<FindingState, NextStep> = {
   'schedule-shared': [
     'This schedule waits, because a living process has it with another kind. A deploy ends that. If these are two services, give each its own schema',
   ],
+  'ticks-missed': [
+    "These ticks got no job, and their payloads may name periods that are not done. Start their jobs, or dismiss them. Queued ticks wait for a process that runs the schedule. To decide for future ticks, set the schedule's catchUp",
+    actCommand('catch-up NAME'),
+    actCommand('catch-up NAME --dismiss'),
+  ],
   'no-handler': [
     'These jobs wait for a later time, and no running worker has their kind in their version. Deploy one before they are due: after a rollback the newer handler, and after a rename the former kind. A version that you have removed belongs in earlier',
   ],

@@ -9,7 +9,6 @@ import type { Store } from '../../contracts/store/store.ts'
 import { controlName } from '../../domain/claim/limits.ts'
 import { identify } from '../../domain/operation/identity.ts'
 import { storedSchedules } from '../../domain/schedule/lateness.ts'
-import { positionOf } from '../../domain/schedule/position.ts'
 import { actCommand, type NextStep } from '../next-step.ts'
 
 const FIRST = { atMicros: 0, id: '00000000-0000-0000-0000-000000000000' }
@@ -42,11 +41,11 @@ async function onlyNewest(
   due: readonly PagedJob[],
 ): Promise<NextStep | undefined> {
   const createdAtMs = new Map(due.map((job) => [job.id, job.createdAtMs]))
-  const schedules = (await storedSchedules(store)).filter((line) => positionOf(line)?.kind === kind)
+  const schedules = (await storedSchedules(store)).filter(({ stored }) => stored.kind === kind)
   if (schedules.length === 0) return undefined
   // Each schedule keeps its newest job, so the one whose last tick is the oldest sets the time.
   const beforeMs = schedules.reduce((earliestMs, line) => {
-    const { started, at } = positionOf(line) as { started?: string; at: Date }
+    const { started, at } = line.stored
     const { id } = identify((JSON.parse(line.scope) as string[]).slice(1), `${line.name}@${started}`)
     return Math.min(earliestMs, createdAtMs.get(id) ?? new Date(started ?? at).getTime())
   }, Number.POSITIVE_INFINITY)

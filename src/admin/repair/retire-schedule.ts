@@ -12,7 +12,6 @@ import { advance } from '../../domain/progress/advance.ts'
 import { progressOf } from '../../domain/progress/stream-identity.ts'
 import { LATE_MS } from '../../domain/schedule/catch-up.ts'
 import { storedSchedules } from '../../domain/schedule/lateness.ts'
-import { positionOf } from '../../domain/schedule/position.ts'
 import { refuseNesting } from '../../domain/transaction/current-work.ts'
 import { describe, refuseUnknownOptions } from '../../shared/options.ts'
 
@@ -32,9 +31,9 @@ export async function retire(engine: Engine<unknown>, reference: RetireReference
   }
   const only = scope === undefined ? undefined : progressOf('schedule', scope, schedule).id
   let retired = 0
-  for (const { id, name, number, lateMs, ...line } of await storedSchedules(engine.store)) {
+  for (const { id, name, number, lateMs, stored, ...line } of await storedSchedules(engine.store)) {
     if (only === undefined ? name !== schedule || lateMs <= LATE_MS : id !== only) continue
-    const position = JSON.stringify({ ...positionOf(line), times: undefined })
+    const position = JSON.stringify({ ...stored, times: undefined })
     const ended = await advance(engine, { id, name, scope: line.scope }, { number }, async () => ({ position }))
     if (ended === 'advanced') retired += 1
   }

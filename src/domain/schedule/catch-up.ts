@@ -13,6 +13,8 @@ export interface CatchUpPolicy {
   readonly catchUpMaxMs: number | undefined
   /** The program has set `catchUp`. */
   readonly isStated?: boolean | undefined
+  /** The ticks that it leaves out wait for an operator, because each may stand for a period of its own. */
+  readonly listsMissed?: boolean | undefined
 }
 
 /** How far the latest tick may lie back, at most and by default. */

@@ -109,6 +109,7 @@ function settingsOf<Tx, Payload>(name: string, options: SchedulerOptions<Tx, Pay
   }
   const scope = options.scope ?? 'schedule'
   const identity = progressOf('schedule', scope, name)
-  const policy = { catchUp, catchUpMaxMs, isStated: options.catchUp !== undefined }
+  const isStated = options.catchUp !== undefined
+  const policy = { catchUp, catchUpMaxMs, isStated, listsMissed: !isStated && typeof options.payload === 'function' }
   return { times, schedule, policy, overlap, pollMs, scope, identity }
 }

@@ -10,7 +10,8 @@ import { tickKey } from '../job/tick-key.ts'
 import { identify } from '../operation/identity.ts'
 import { lastTick } from './catch-up.ts'
 import { storedSchedules } from './lateness.ts'
-import { positionOf, readable } from './position.ts'
+import { listedIn, ticksIn } from './listed-ticks.ts'
+import { readable } from './position.ts'
 
 /** Bounds the ticks that were overdue before the window, because a removed schedule has any number of them. */
 const OVERDUE_MAX = 1_000
@@ -21,13 +22,15 @@ export async function lostTicks(
   { fromMs, toMs }: LostWindow,
 ): Promise<string[]> {
   return (await storedSchedules(store)).flatMap((line) => {
-    const position = positionOf(line)
-    const schedule = position?.times && readable(position.times)
-    if (position === undefined || schedule === undefined) return []
+    const position = line.stored
+    const schedule = position.times && readable(position.times)
+    if (schedule === undefined) return []
     const from = new Date(Math.max(fromMs, position.at.getTime()))
     const ticks = [...schedule.between(position.at, from, OVERDUE_MAX), ...lastTick(schedule, position.at, from)]
     for (let tick = schedule.next(from); tick && tick.at.getTime() <= toMs; tick = schedule.next(tick.at))
       ticks.push(tick)
+    // An operator may have started the listed ones in the window.
+    ticks.push(...listedIn(position).flatMap((range) => ticksIn(range, OVERDUE_MAX)))
     const [, ...scope] = JSON.parse(line.scope) as string[]
     return [...new Set(ticks.map(({ at }) => identify(scope, tickKey(line.name, at.toISOString())).id))]
   })

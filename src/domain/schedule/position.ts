@@ -19,6 +19,21 @@ export interface Position {
   readonly times?: Times | undefined
   /** The kind of its last job. A schedule with another kind waits while this one lives. Release 0.4.0 does not store it. */
   readonly kind?: string | undefined
+  /** Ticks without a job that wait for an operator. */
+  readonly missed?: readonly TickRange[] | undefined
+  /** Those that an operator has told the schedule to start. */
+  readonly queued?: readonly TickRange[] | undefined
+}
+
+/** Every tick of `times` from `first` to `last`, which are in ISO 8601. */
+export interface TickRange {
+  readonly first: string
+  readonly last: string
+  readonly count: number
+  /** There may be more ticks than were counted. */
+  readonly isCut: boolean
+  /** Absent in a sum of ranges. */
+  readonly times?: Times | undefined
 }
 
 export function positionOf({ position }: { readonly position: string | null }): Position | undefined {
@@ -43,10 +58,11 @@ export function continuesAfter(
   // After its first tick, an earlier release has always stored the instant of a tick.
   if (times === undefined) return started === undefined || isTick(schedule, at) ? at : now
   const former = readable(times)
+  if (former === undefined) return now
   // These times made the last tick, so the stored ones are left from a deploy that was abandoned.
-  if (former !== undefined && isTick(schedule, at) && !isTick(former, at)) return at
+  if (isTick(schedule, at) && !isTick(former, at)) return at
   const catchUp = policy.catchUp === 'none' ? 'none' : 'all'
-  const [missed] = former === undefined ? [] : dueTicks(former, at, now, { ...policy, catchUp })
+  const [missed] = policy.listsMissed ? former.between(at, now, 1) : dueTicks(former, at, now, { ...policy, catchUp })
   return missed === undefined ? now : new Date(missed.at.getTime() - 1)
 }
 

@@ -64,6 +64,7 @@ test('Cosmos DB has the ages of its outbox and inbox, and none of jobs', async (
       'inbox waiting false',
       'inbox quarantined false',
       'operations schedule-shared false',
+      'operations ticks-missed false',
       'STORE_UNAVAILABLE false',
       'SCHEMA_MISSING false',
     ])

@@ -10,10 +10,9 @@ import { sized } from '../../support/sized.ts'
 
 const HOUR_MS = 3_600_000
 const ZEROS = Object.fromEntries([
-  ...['refused', 'needs-caller', 'job-fails', 'call-fails', 'no-handler', 'schedule-shared'].map((state) => [
-    `operations ${state}`,
-    0,
-  ]),
+  ...['refused', 'needs-caller', 'job-fails', 'call-fails', 'no-handler', 'schedule-shared', 'ticks-missed'].map(
+    (state) => [`operations ${state}`, 0],
+  ),
   ...['blocking', 'left-open', 'read-only'].map((state) => [`transactions ${state}`, 0]),
 ])
 const ON_POSTGRES = { 'outbox not-captured': 0, 'outbox connector-stopped': 0, 'operations commits-lost': 0 }

@@ -264,6 +264,26 @@ export function restoredTests(open: () => Promise<Database>): void {
     expect(calls).not.toEqual([])
   })
 
+  test('ticks that were listed as missed are in doubt, because an operator may have started them', async () => {
+    const { database, once, send, states, drain } = await scene()
+    const kind = once.define('bill', { handler: (op: Op) => send(op, 'bill') })
+    const visit = async () => {
+      const schedule = once.schedule('hourly', { kind, payload: () => null, everyMs: HOUR })
+      await schedule.start()
+      await schedule.stop()
+      await drain()
+    }
+    await visit()
+    await database.moveSchedules(new Date(Date.now() - 3 * HOUR).toISOString())
+    await visit()
+    const [missed] = (await once.admin.standstills()).findings ?? []
+    await database.forgetSessions?.()
+    await once.admin.restored({ ...lost(), confirm: true })
+    await once.admin.catchUp({ schedule: 'hourly' }, ACT)
+    await visit()
+    expect((await states()).filter((job) => job === 'bill unknown')).toHaveLength(Number(missed?.count))
+  })
+
   test('a job that was due after the window is not in doubt', async () => {
     const { once, send, restore } = await scene()
     const kind = once.define('remind', { key: (name: string) => name, handler: (op: Op, name) => send(op, name) })

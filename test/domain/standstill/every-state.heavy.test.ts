@@ -76,6 +76,7 @@ const STATES: Readonly<Record<StandstillState | FindingState, Watched>> = {
     1,
     'OnceScheduleShared',
   ),
+  'ticks-missed': level('operations', 'standstills{place="operations",state="ticks-missed"}', 1, 'OnceTicksMissed'),
   'work-hangs': HANGING,
   'queue-unread': level('inbox', 'queue_consumers', 0, 'OnceQueueUnread'),
   'queue-stalled': level('inbox', 'queue_troubles{state="queue-stalled"}', 1, 'OnceQueueStalled'),

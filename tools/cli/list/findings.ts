@@ -29,13 +29,14 @@ export function findingTable(
     : []
   return {
     title: `Purge, schedules, handlers and queues: ${findings.length}`,
-    columns: ['STATE', 'NAME', 'COUNT', 'OLDEST', 'SCOPE', 'PROCESS', 'REPORTED'],
-    rows: findings.map(({ state, name, count, oldestMs, scope, process, reportedMs }) => [
+    columns: ['STATE', 'NAME', 'COUNT', 'OLDEST', 'SCOPE', 'TICKS', 'PROCESS', 'REPORTED'],
+    rows: findings.map(({ state, name, count, oldestMs, scope, ticks, process, reportedMs }) => [
       state,
       name,
-      count,
+      ticks?.isCut ? `${count}+` : count,
       ageOf(oldestMs),
       scope,
+      ticks && `${ticks.first} to ${ticks.last}${ticks.isQueued ? ', queued' : ''}`,
       process,
       reportedMs === undefined ? undefined : `${age(reportedMs)} ago`,
     ]),

@@ -40,6 +40,7 @@ const MEANINGS: Record<StandstillState | FindingState, string> = {
   'purge-overdue': 'expired rows pile up',
   'schedule-late': 'a tick has not started',
   'schedule-shared': 'two processes disagree on a schedule',
+  'ticks-missed': 'ticks got no job',
   'not-captured': 'Debezium had no slot or publication',
   'connector-stopped': 'Debezium does not read',
   'work-hangs': 'a process reports a slow handler',
