@@ -437,6 +437,16 @@ export const CLIENTS: Readonly<Record<string, Client>> = {
     reply: plain,
     connect:
       ({ url }) =>
+      (mail, { idempotencyKey, signal }) => {
+        const [method, headers, body] = ['POST', headersWith(idempotencyKey), JSON.stringify(mail)]
+        return fetch(url, { method, headers, body, signal })
+      },
+  },
+  'fetch, with its own json()': {
+    takesKeys: true,
+    reply: plain,
+    connect:
+      ({ url }) =>
       async (mail, { idempotencyKey, signal }) => {
         const headers = headersWith(idempotencyKey)
         const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(mail), signal })

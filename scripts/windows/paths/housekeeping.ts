@@ -110,7 +110,8 @@ export const housekeepingPaths: Paths = {
       }
     },
     effects: {
-      complete: `select (count(*) = max(version) + 1 and count(*) >= 8)::int from effectively_once.migration`,
+      complete: `select (count(*) = max(version) + 1 and count(*) >= 8)::int from effectively_once.migration where version < 10000`,
+      named: 'select count(*) from effectively_once.migration where version = 10000',
     },
     settleMs: 6 * LEASE_MS,
   }),

@@ -79,7 +79,7 @@ export const onMongo = (server: string | undefined): Databases<MongoTx<Db>> => (
     const { db, url } = await freshDatabase(server)
     // As mongodump and mongorestore do it: documents and indexes, in new collections.
     const backUp = async () => {
-      const names = [...(await ownCollections(db)), 'orders', 'counter']
+      const names = [...(await ownCollections(db)), 'effectively_once.migration', 'orders', 'counter']
       const dump = await Promise.all(names.map((name) => db.collection(name).find().toArray()))
       return async () => {
         const copy = await openDatabase(server)

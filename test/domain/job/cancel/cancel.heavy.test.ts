@@ -19,7 +19,7 @@ import { boundedCallCases, model, reserve } from '../../effect/bounded-calls.cas
 import { answer, WAITS } from '../../effect/failure-setup.ts'
 import { providerFailureCases } from '../../effect/provider-failures.cases.ts'
 import { callCases } from './calls.cases.ts'
-import { ACT, CANCELLED, cancelCases, down, Gate, REFUNDED, Shop } from './cancel.cases.ts'
+import { ACT, CANCELLED, cancelCases, down, ENDS_EARLY, Gate, REFUNDED, Shop } from './cancel.cases.ts'
 import { earlyBulkCases, earlyCases } from './early.cases.ts'
 
 const POLL = { timeout: 30_000, interval: 10 }
@@ -150,7 +150,7 @@ test('the replay of a handler that waits for its signal is aborted, and its comp
   const kind = shop.define((op) => {
     op.onRejected('look', () => shop.apply(`aborted: ${op.signal.aborted}`))
     return order(op)
-  })
+  }, ENDS_EARLY)
   await kind.run(shop.job).catch(() => {})
   await kind.cancel(shop.name)
   expect([await kind.run(shop.job), shop.done]).toMatchObject([CANCELLED, [...REFUNDED, 'aborted: false']])
