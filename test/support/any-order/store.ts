@@ -28,6 +28,8 @@ function remotePart(part: string, real: object, life: Life): object {
       if (typeof member !== 'function' || name === 'failureOf') return member
       // Only events need it, and without it they would have no exact count of takeovers.
       if (name === 'history') return member.bind(real)
+      // A store reads it once, and keeps it.
+      if (name === 'databaseName') return member.bind(real)
       const method = `${part}.${String(name)}`
       return (...given: unknown[]) => {
         const act = () => (member as Method).apply(real, given)

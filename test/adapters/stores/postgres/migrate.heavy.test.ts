@@ -71,8 +71,11 @@ const waiting = (pattern: string) => async () => {
   )
   return rowCount !== 0
 }
+/** The files. The database's name is a row of the same table. */
 const applied = async (): Promise<string[]> => {
-  const { rows } = await admin.query<{ name: string }>('select name from effectively_once.migration order by version')
+  const { rows } = await admin.query<{ name: string }>(
+    `select name from effectively_once.migration where name <> 'database_name' order by version`,
+  )
   return rows.map((row) => row.name)
 }
 
