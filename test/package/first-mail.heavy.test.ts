@@ -84,8 +84,8 @@ const withOwnMail =
 
 /** Follows the comment in the README's job. */
 function withoutKeys(code: string): string {
-  const [, call, delivery] = /write (sendMail\(.*\)) and ('.*')/.exec(code) ?? []
-  return code.replace(/=> sendMail\(.*\)/, `=> ${call}`).replace("'keyed'", `${delivery}`)
+  const [, delivery] = /\/\/ ('.*') if your client takes no key/.exec(code) ?? []
+  return code.replace("'keyed'", `${delivery}`)
 }
 
 /** The result lets time pass, and returns the job's state. */

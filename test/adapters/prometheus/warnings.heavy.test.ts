@@ -104,7 +104,9 @@ describe.skipIf(!canStartPrometheus)('an alert fires', () => {
   test('if the last migration was forgotten', async (context) => {
     const shop = await openShop(context)
     const table = 'effectively_once.migration'
-    await shop.pool.query(`delete from ${table} where name = (select max(name) from ${table})`)
+    await shop.pool.query(
+      `delete from ${table} where version = (select max(version) from ${table} where version < 10000)`,
+    )
     await shop.fires('sample_failed{code="SCHEMA_MISSING"}', 'OnceTablesNotReady')
   })
 

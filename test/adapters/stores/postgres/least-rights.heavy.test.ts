@@ -198,7 +198,7 @@ test("the read-only role can write no table, also not through a function that ha
        and prosecdef and has_function_privilege(oid, 'execute')
      order by 1`,
   )
-  const reading = ['doubt_kept_until', 'has_sequence_behind', 'server_is_checked', 'server_now']
+  const reading = ['database_name', 'doubt_kept_until', 'has_sequence_behind', 'server_is_checked', 'server_now']
   const guarded = ['origin_renew', 'server_check', 'server_doubt_starts', 'server_raise', 'server_see']
   expect(rows.map(({ name }) => name)).toEqual([...reading, ...guarded].sort())
   for (const call of [

@@ -25,6 +25,7 @@ test('a schedule does not replace a job that compensates', async () => {
   const { once } = new Booking(postgres(setup.admin) as Store<unknown>)
   const kind = once.define('tick', {
     backoff: { minMs: 3_600_000 },
+    whenCancelled: 'end',
     handler(op) {
       op.onRejected('refund', () => Promise.reject(new Error('down')))
       return rejected('sold out')
