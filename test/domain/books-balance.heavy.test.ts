@@ -153,7 +153,8 @@ describe(`the books balance, or a person is told (SEED=${SEED})`, { timeout: 1_2
     })
 
     test('on PostgreSQL, beside a worker of the last release', async () => {
-      await balances(await onPostgres(), 5_000, 6, { beside: await codeOf(PREVIOUS) })
+      const { upgradedDatabase } = await import('../support/upgraded-database.ts')
+      await balances(await onPostgres({ open: upgradedDatabase }), 5_000, 6, { beside: await codeOf(PREVIOUS) })
     })
   }
 })

@@ -5,22 +5,22 @@ import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { type CallFacts, createOnce } from '../../src/index.ts'
 import { pay } from '../admin/search/orders.ts'
-import { migratedDatabase } from '../support/database.ts'
-import { freshDatabase, sharedMongo } from '../support/mongodb.ts'
+import { sharedMongo } from '../support/mongodb.ts'
 import { codeOf } from '../support/released-code.ts'
+import { databaseForOlderReleases, upgradedMongo } from '../support/upgraded-database.ts'
 
 const today = { createOnce, postgres, mongodb }
 const released = await codeOf<typeof today>('21815d9', ['mongodb'])
 
 const PLACES = {
   async PostgreSQL() {
-    const database = await migratedDatabase()
+    const database = await databaseForOlderReleases()
     const pool = new pg.Pool({ connectionString: database.url })
     onTestFinished(() => pool.end().then(() => database.drop()))
     return (code: typeof today) => code.postgres(pool)
   },
   async MongoDB() {
-    const { db } = await freshDatabase(sharedMongo)
+    const { db } = await upgradedMongo(sharedMongo)
     return (code: typeof today) => code.mongodb(db, { answerTimeoutMs: 60_000 })
   },
 }

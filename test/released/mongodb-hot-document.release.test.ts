@@ -1,13 +1,13 @@
 /** Real processes of the last release and of today's code sell one product, and one is killed while it holds the document. */
 import type { Db } from 'mongodb'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { folderOf } from '../../scripts/servers/programs.ts'
 import { eventually } from '../support/eventually.ts'
-import { openDatabase } from '../support/mongodb.ts'
 import type { Seller } from '../support/processes/mongodb-seller.ts'
 import { startProgram } from '../support/processes/start.ts'
 import { PREVIOUS } from '../support/released-code.ts'
 import { type MongoDeployment, startMongo } from '../support/services/mongodb.ts'
+import { upgradedMongo } from '../support/upgraded-database.ts'
 
 type Shop = Awaited<ReturnType<typeof startShop>>
 
@@ -23,9 +23,7 @@ describe.skipIf(folderOf('mongodb') === undefined)('a hot document beside the la
   afterAll(() => server.stop())
 
   async function open() {
-    const database = await openDatabase(server.url)
-    onTestFinished(() => database.close())
-    const { db, url } = database
+    const { db, url } = await upgradedMongo(server.url)
     await db.createCollection('orders')
     await db.collection('stock').insertMany(['tea', 'jam'].map((sku) => ({ sku, sold: 0 })))
     return { db, url, old: await startShop(PREVIOUS, url), today: await startShop('today', url) }

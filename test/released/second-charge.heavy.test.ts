@@ -4,11 +4,10 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type EncryptionKeys, found, notApplied } from '../../src/index.ts'
-import { migratedDatabase } from '../support/database.ts'
-import { restoreDroppedFunctions } from '../support/dropped-functions.ts'
-import { freshDatabase, sharedMongo } from '../support/mongodb.ts'
+import { sharedMongo } from '../support/mongodb.ts'
 import { codeOf } from '../support/released-code.ts'
 import { keyOf } from '../support/scenes/card.ts'
+import { databaseForOlderReleases, upgradedMongo } from '../support/upgraded-database.ts'
 
 const today = { createOnce, postgres, mongodb }
 type Code = typeof today
@@ -21,14 +20,13 @@ const ROTATED = { current: 'k2', keys: { k1: keyOf(1), k2: keyOf(2) } }
 
 const PLACES = {
   async PostgreSQL() {
-    const database = await migratedDatabase()
+    const database = await databaseForOlderReleases()
     const pool = new pg.Pool({ connectionString: database.url })
     onTestFinished(() => pool.end().then(() => database.drop()))
-    await restoreDroppedFunctions(pool)
     return (code: Code) => code.postgres(pool)
   },
   async MongoDB() {
-    const { db } = await freshDatabase(sharedMongo)
+    const { db } = await upgradedMongo(sharedMongo)
     return (code: Code) => code.mongodb(db, { answerTimeoutMs: 60_000 })
   },
 }

@@ -24,7 +24,8 @@ export const createDatabase = (): Promise<Database> => copyOf('template1')
 /** Makes a database with our tables in their default schema. */
 export const migratedDatabase = (): Promise<Database> => copyOf(inject('template'))
 
-async function copyOf(template: string): Promise<Database> {
+/** No client may be connected to `template`. */
+export async function copyOf(template: string): Promise<Database> {
   const server = inject('postgresUrl')
   const name = `t_${randomBytes(6).toString('hex')}`
   const run = async (...statements: string[]) => {

@@ -7,7 +7,7 @@ const DROPPED = `
   from pg_proc where pronamespace = 'former_schema'::regnamespace
     and (proname, pronargs) not in (select proname, pronargs from pg_proc where pronamespace = 'effectively_once'::regnamespace)`
 
-/** Brings back the SQL functions of releases before 0.6.0, so that such a release can write its data into today's tables. */
+/** Brings back the SQL functions of releases up to 0.6.0 that today's migrations drop. */
 export async function restoreDroppedFunctions(pool: pg.Pool): Promise<void> {
   const files = (await shippedMigrations()).filter(({ version }) => version <= 58)
   await runMigrations(pool, files, { schema: 'former_schema' })

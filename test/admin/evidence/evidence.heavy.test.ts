@@ -10,9 +10,10 @@ import { run } from '../../../tools/cli/run.ts'
 import { migratedDatabase } from '../../support/database.ts'
 import { pglitePool } from '../../support/harnesses/pglite.ts'
 import { advance as advanceMongo, openDatabase, sharedMongo, type TestDatabase } from '../../support/mongodb.ts'
-import { codeOf } from '../../support/released-code.ts'
+import { type Commit, codeOf } from '../../support/released-code.ts'
 import { keyOf } from '../../support/scenes/card.ts'
 import { advance } from '../../support/tables.ts'
+import { databaseForOlderReleases } from '../../support/upgraded-database.ts'
 import { actCases, DAY_MS, daysLeft, rowCases } from './acts.cases.ts'
 import { ACT, evidenceCases, Order, type Place, unknownOrder } from './evidence.cases.ts'
 import { lettersInDoubt, resolveAllCases } from './resolve-all.cases.ts'
@@ -76,10 +77,16 @@ test('an act that waits for the row is refused if the holder changes a step', as
   expect(await answer).toBe('changed')
 })
 
+/** A process of an older release on a database of its own, and today's store there. */
+async function withOlder(commit: Commit): Promise<{ older: LiveOnce<unknown>; place: Place }> {
+  const [release, own] = [await codeOf(commit), await databaseForOlderReleases()]
+  const used = new pg.Pool({ connectionString: own.url })
+  onTestFinished(() => used.end().then(() => own.drop()))
+  return { older: release.createOnce<unknown>({ store: release.postgres(used), quiet: true }), place: on(used) }
+}
+
 test('a call that 0.2.0 has stored gets the default settleAfterMs', async () => {
-  const release = await codeOf('45c9c98')
-  const older = release.createOnce({ store: release.postgres(pool), quiet: true }) as LiveOnce<unknown>
-  const place = on(pool)
+  const { older, place } = await withOlder('45c9c98')
   const begunThere = new Order(place)
   await begunThere.pay(older)
   expect([await begunThere.resolve(notApplied()), begunThere.notice]).toEqual([
@@ -169,11 +176,9 @@ test('list shows a proof that reconcile contradicts', async () => {
 })
 
 test('a job of 0.3.0 gets the retention of its defined kind, or else the longest, with a notice', async () => {
-  const release = await codeOf('21815d9')
-  const older = release.createOnce({ store: release.postgres(pool), quiet: true }) as LiveOnce<unknown>
+  const { older, place } = await withOlder('21815d9')
   const options = { retentionMs: 400 * DAY_MS, handler: () => null }
   const kind = older.define('invoice', options)
-  const place = on(pool)
   const once = createOnce({ store: place.store })
   const cancelled = async (key: string) => {
     await kind.start({ scope: 'shop', key, payload: null })

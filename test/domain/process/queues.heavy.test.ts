@@ -16,27 +16,27 @@ import type { LiveOnce, Source, Warning } from '../../../src/index.ts'
 import { findingTable } from '../../../tools/cli/list/findings.ts'
 import { attention } from '../../../tools/console/reads/attention.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
-import { migratedDatabase } from '../../support/database.ts'
 import { eventually } from '../../support/eventually.ts'
 import { Latch } from '../../support/http/latch.ts'
-import { freshDatabase, sharedMongo } from '../../support/mongodb.ts'
+import { sharedMongo } from '../../support/mongodb.ts'
 import { sampleNow, writeRow } from '../../support/process-rows.ts'
 import { amqpUrl, uniqueName } from '../../support/rabbitmq.ts'
 import { codeOf, PREVIOUS } from '../../support/released-code.ts'
+import { upgradedDatabase, upgradedMongo } from '../../support/upgraded-database.ts'
 import { onceOn } from './rows.ts'
 
 const old = await codeOf<{ mongodb: typeof mongodb }>(PREVIOUS, ['mongodb'])
 
 /** The store of this release and of the last release, on one database. */
 async function onPostgres(): Promise<[object, object]> {
-  const database = await migratedDatabase()
+  const database = await upgradedDatabase()
   const pool = new pg.Pool({ connectionString: database.url })
   onTestFinished(() => pool.end().then(() => database.drop()))
   return [postgres(pool), old.postgres(pool)]
 }
 
 async function onMongo(): Promise<[object, object]> {
-  const { db } = await freshDatabase(sharedMongo)
+  const { db } = await upgradedMongo(sharedMongo)
   return [mongodb(db), old.mongodb(db)]
 }
 

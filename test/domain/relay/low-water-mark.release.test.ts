@@ -10,6 +10,7 @@ import { startPostgres } from '../../../tools/services/postgres.ts'
 import { codeOf, PREVIOUS, type Release } from '../../support/released-code.ts'
 import { lowWaterMarkSceneOf } from '../../support/scenes/low-water-mark.ts'
 import { ACT, type Bench, openBench, SCHEMA, sink, until } from '../../support/scenes/relay.ts'
+import { upgradedDatabase } from '../../support/upgraded-database.ts'
 
 const LATE = { topic: 'late', payload: 'late' }
 const SEQUENCE = `${SCHEMA}.outbox_seq_seq`
@@ -22,7 +23,7 @@ describe('beside the code of the last release', () => {
   let old: LiveOnce<pg.PoolClient>
   beforeAll(async () => {
     release = await codeOf(PREVIOUS)
-    bench = await openBench()
+    bench = await openBench({}, upgradedDatabase)
     old = release.createOnce({ store: release.postgres(bench.pool) })
   }, 600_000)
   afterEach(() => bench.reset())

@@ -6,7 +6,7 @@ import type { MongoTx } from '../../../src/adapters/stores/mongodb/index.ts'
 import { guardedPool, postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { type MemoryTx, memory } from '../../../tools/memory/store/index.ts'
-import { migratedDatabase } from '../database.ts'
+import { type Database, migratedDatabase } from '../database.ts'
 import { type Cell, cellsWith, memoryCellsWith, mongoCellsWith } from '../dump.ts'
 import type { Release } from '../released-code.ts'
 import { advance, empty } from '../tables.ts'
@@ -40,12 +40,17 @@ interface PoolPlan {
   readonly isGuarded?: boolean
   /** Few connections, so that requests and workers wait in their lines, and SERIALIZABLE as the default. */
   readonly isTight?: boolean
+  readonly open?: () => Promise<Database>
 }
 
 const TIGHT = { max: 5, options: '-c default_transaction_isolation=serializable' }
 
-export async function onPostgres({ isGuarded = false, isTight = false }: PoolPlan = {}): Promise<EmptyPlace> {
-  const database = await migratedDatabase()
+export async function onPostgres({
+  isGuarded = false,
+  isTight = false,
+  open = migratedDatabase,
+}: PoolPlan = {}): Promise<EmptyPlace> {
+  const database = await open()
   const pool = new pg.Pool({ connectionString: database.url, pipeline: !isGuarded, ...(isTight ? TIGHT : { max: 12 }) })
   onTestFinished(() => pool.end().then(() => database.drop()))
   return await onPool(isGuarded ? guardedPool(pool) : pool, isGuarded)

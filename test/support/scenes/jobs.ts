@@ -3,7 +3,7 @@ import pg from 'pg'
 import { type PostgresOptions, postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { type FakeProvider, type FakeProviderOptions, fakeProvider } from '../../../tools/testing/provider/index.ts'
-import { migratedDatabase } from '../database.ts'
+import { type Database, migratedDatabase } from '../database.ts'
 import { advance } from '../tables.ts'
 import type { At } from './charge.ts'
 
@@ -34,8 +34,11 @@ export interface JobSetup {
   close(): Promise<void>
 }
 
-export async function openJobs(options: FakeProviderOptions = {}): Promise<JobSetup> {
-  const [database, provider] = await Promise.all([migratedDatabase(), fakeProvider(options)])
+export async function openJobs(
+  options: FakeProviderOptions = {},
+  open: () => Promise<Database> = migratedDatabase,
+): Promise<JobSetup> {
+  const [database, provider] = await Promise.all([open(), fakeProvider(options)])
   const admin = new pg.Pool({ connectionString: database.url, max: 4 })
   admin.on('error', () => {})
   const pools: pg.Pool[] = [admin]

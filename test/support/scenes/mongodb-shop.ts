@@ -13,7 +13,10 @@ export interface Shop extends TestDatabase {
 }
 
 export async function mongoShop(url: string | undefined, client: MongoClientOptions = {}): Promise<Shop> {
-  const database = await reusedDatabase(url, client)
+  return await shopIn(await reusedDatabase(url, client))
+}
+
+export async function shopIn(database: TestDatabase): Promise<Shop> {
   const { db } = database
   await db.createCollection('orders')
   await db.collection('stock').insertOne({ sku: 'tea', sold: 0 }, { writeConcern: { w: 'majority' } })

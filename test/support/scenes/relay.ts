@@ -15,7 +15,7 @@ import type { RelayOptions } from '../../../src/domain/relay/options.ts'
 import type { Relay } from '../../../src/domain/relay/relay.ts'
 import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { type MemoryBroker, memoryBroker } from '../../../tools/memory/broker/index.ts'
-import { migratedDatabase } from '../database.ts'
+import { type Database, migratedDatabase } from '../database.ts'
 
 export const ACT = { actor: 'ops@example.com', reason: 'the cause is gone' }
 export const SCHEMA = 'effectively_once'
@@ -50,8 +50,11 @@ export interface Bench {
   close(): Promise<void>
 }
 
-export async function openBench(outbox: { readonly lanes?: number } = {}): Promise<Bench> {
-  const database = await migratedDatabase()
+export async function openBench(
+  outbox: { readonly lanes?: number } = {},
+  open: () => Promise<Database> = migratedDatabase,
+): Promise<Bench> {
+  const database = await open()
   const pool = new pg.Pool({ connectionString: database.url, max: 16 })
   const store = postgres(pool)
   const once = createOnce({ store, outbox })

@@ -1,15 +1,15 @@
 import pg from 'pg'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
 import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { migrate } from '../../../../src/adapters/stores/postgres/schema/migrate.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import type { LiveOp } from '../../../../src/index.ts'
-import { restoreDroppedFunctions } from '../../../support/dropped-functions.ts'
 import { pglitePool } from '../../../support/harnesses/pglite.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
 import { type Commit, codeOf, PREVIOUS } from '../../../support/released-code.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
+import { databaseForOlderReleases, upgradedMongo } from '../../../support/upgraded-database.ts'
 import { workAll } from '../../payment/refund-shop.ts'
 import { ACT, CANCELLED, Shop } from '../cancel/cancel.cases.ts'
 import { listed } from '../ending/left.cases.ts'
@@ -32,11 +32,13 @@ afterAll(async () => {
 
 const shopOn = (store: unknown, isEncrypted = false) => new Shop(store as Store<unknown>, isEncrypted)
 
-function besideOldRelease(open: () => Shop, storeOf: (release: Stores) => unknown): void {
+/** `open` makes a database, and returns the function that gives the store of a release on it. */
+function besideOldRelease(open: () => Promise<(release: Stores) => unknown>): void {
   /** The same kinds in a process of a release, and in one of today. */
   async function both(commit: Commit) {
     const release = await codeOf<Pick<Stores, 'mongodb'>>(commit, ['mongodb'])
-    const shop = open()
+    const storeOf = await open()
+    const shop = shopOn(storeOf({ postgres, mongodb }))
     shop.name.scope = shop.job.scope = `shop-${shop.name.key}`
     const once = release.createOnce({ store: storeOf(release) as Store<unknown>, quiet: true })
     const define = (on: Shop['once']) => {
@@ -82,10 +84,13 @@ function besideOldRelease(open: () => Shop, storeOf: (release: Stores) => unknow
 }
 
 describe('postgres', () => {
-  const open = () => shopOn(postgres(pool))
-  beforeAll(() => restoreDroppedFunctions(pool))
-  familyCases(open)
-  besideOldRelease(open, (release) => release.postgres(pool))
+  familyCases(() => shopOn(postgres(pool)))
+  besideOldRelease(async () => {
+    const database = await databaseForOlderReleases()
+    const own = new pg.Pool({ connectionString: database.url })
+    onTestFinished(() => own.end().then(() => database.drop()))
+    return (release) => release.postgres(own)
+  })
 })
 describe('a guarded pool, encrypted', () => {
   let own: JobSetup
@@ -112,5 +117,8 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   })
   afterAll(() => database.close())
   familyCases(open)
-  besideOldRelease(open, (release) => release.mongodb(database.db))
+  besideOldRelease(async () => {
+    const { db } = await upgradedMongo(sharedMongo)
+    return (release) => release.mongodb(db, { answerTimeoutMs: 60_000 })
+  })
 })

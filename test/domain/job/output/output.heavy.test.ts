@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { onMongo, onPostgres } from '../../../support/books/places.ts'
 import { sharedMongo } from '../../../support/mongodb.ts'
 import { codeOf, PREVIOUS } from '../../../support/released-code.ts'
+import { upgradedDatabase } from '../../../support/upgraded-database.ts'
 import { JOB, model, OutputScene, outputCases } from './output.cases.ts'
 
 describe.skipIf(sharedMongo === undefined)('on MongoDB', () =>
@@ -9,7 +10,7 @@ describe.skipIf(sharedMongo === undefined)('on MongoDB', () =>
 )
 
 test('a process of the last release finishes a job that has output, and the values of the crashed call go', async () => {
-  const [release, place] = [await codeOf(PREVIOUS), await (await onPostgres())()]
+  const [release, place] = [await codeOf(PREVIOUS), await (await onPostgres({ open: upgradedDatabase }))()]
   const scene = new OutputScene(place, async (op) => {
     await model(op, () => op.emit('kept'), 'before')
     await model(op, () => (op.emit('half'), new Promise(() => {})))

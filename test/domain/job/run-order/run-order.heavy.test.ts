@@ -1,7 +1,6 @@
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
-import { restoreDroppedFunctions } from '../../../support/dropped-functions.ts'
 import { memoryHarness } from '../../../support/harnesses/memory.ts'
 import { mongoHarness } from '../../../support/harnesses/mongodb.ts'
 import { pgliteHarness, pglitePool } from '../../../support/harnesses/pglite.ts'
@@ -9,6 +8,7 @@ import { sharedMongo } from '../../../support/mongodb.ts'
 import { codeOf } from '../../../support/released-code.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
 import { advance, empty } from '../../../support/tables.ts'
+import { databaseForOlderReleases } from '../../../support/upgraded-database.ts'
 import { ACT } from '../cancel/cancel.cases.ts'
 import { openerOf, tickCases, turnCases, write } from './run-order.cases.ts'
 
@@ -37,10 +37,16 @@ describe('postgres', () => {
   tickCases(open)
 
   test('SC52: a parked run that release 0.3.0 has overtaken takes no step after a redrive', async () => {
-    await restoreDroppedFunctions(pool)
-    const [plan, release] = [await open(write, { failuresMax: 1 }), await codeOf('21815d9')]
+    const database = await databaseForOlderReleases()
+    const own = new pg.Pool({ connectionString: database.url })
+    const openOwn = openerOf(async () => ({
+      store: postgres(own),
+      advance: (ms: number) => advance(own, ms),
+      close: () => own.end().then(() => database.drop()),
+    }))
+    const [plan, release] = [await openOwn(write, { failuresMax: 1 }), await codeOf('21815d9')]
     await plan.change(1)
-    const old = release.createOnce({ store: release.postgres(pool) })
+    const old = release.createOnce({ store: release.postgres(own) })
     const kind = old.define(plan.kind().name, { handler: (_op, seats: number) => plan.shop.apply(`write ${seats}`) })
     const worker = old.worker({ kinds: [kind] })
     await worker.start()

@@ -6,6 +6,7 @@ import { createOnce } from '../../../../src/index.ts'
 import { startPostgres } from '../../../../tools/services/postgres.ts'
 import { codeOf, type Release } from '../../../support/released-code.ts'
 import { takeBackup } from '../../../support/services/standby.ts'
+import { databaseForOlderReleases } from '../../../support/upgraded-database.ts'
 
 const TODAY: Release = { createOnce, postgres }
 const MARCH = { scope: 'firm', key: 'march', payload: null }
@@ -96,7 +97,8 @@ test("a later run of the parent's key gets new children", async () => {
 })
 
 test('children that 0.5.0 has started are not started again', async () => {
-  const [server, paid, release] = [await database(), new Map<string, string>(), await codeOf('ef7a131')]
+  const [server, paid, release] = [await databaseForOlderReleases(), new Map<string, string>(), await codeOf('ef7a131')]
+  onTestFinished(() => server.drop())
   const afterStart = () => {
     throw new Error('the process is replaced')
   }

@@ -4,9 +4,10 @@ import type { Holder } from '../../../../support/processes/mongodb-holder.ts'
 import { startProgram } from '../../../../support/processes/start.ts'
 import { PREVIOUS } from '../../../../support/released-code.ts'
 import { dieWithTea, holderAt, NO_SWEEP, viewTea } from '../../../../support/scenes/mongodb-heartbeat.ts'
-import { mongoShop } from '../../../../support/scenes/mongodb-shop.ts'
+import { mongoShop, shopIn } from '../../../../support/scenes/mongodb-shop.ts'
 import { installedServer } from '../../../../support/services/installed.ts'
 import { type MongoDeployment, startMongo } from '../../../../support/services/mongodb.ts'
+import { upgradedMongo } from '../../../../support/upgraded-database.ts'
 
 describe.skipIf(installedServer('mongodb') === undefined)('a living process on MongoDB', () => {
   let server: MongoDeployment
@@ -50,7 +51,7 @@ describe.skipIf(installedServer('mongodb') === undefined)('a living process on M
   })
 
   test('that only waits outlives a dead one, also on the last release', async () => {
-    const shop = await mongoShop(server.url)
+    const shop = await shopIn(await upgradedMongo(server.url))
     const living = [
       await holderAt(shop.url),
       await startProgram<Holder>('mongodb-holder.ts', PREVIOUS, { DATABASE_URL: shop.url }),
