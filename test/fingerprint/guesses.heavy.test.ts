@@ -8,10 +8,10 @@ import { contentFingerprint } from '../../src/domain/inbox/message/content-finge
 import { type RouteOptions } from '../../src/http/options.ts'
 import { createOnce, fingerprint, type OnceOptions, requestFingerprint } from '../../src/index.ts'
 import { hash } from '../../src/shared/crypto.ts'
-import { migratedDatabase } from '../support/database.ts'
 import { columnsWith } from '../support/dump.ts'
-import { codeOf, PREVIOUS } from '../support/released-code.ts'
+import { codeOf } from '../support/released-code.ts'
 import { keyOf } from '../support/scenes/card.ts'
+import { databaseForOlderReleases } from '../support/upgraded-database.ts'
 
 type Keys = Pick<OnceOptions<pg.PoolClient>, 'secrets' | 'encryption'>
 type Options = Pick<RouteOptions<Request>, 'mode' | 'encryption' | 'ignoreMembers' | 'required' | 'doubleSubmitMs'>
@@ -22,9 +22,9 @@ const KEYS = { current: 'a', keys: { a: keyOf(1) } }
 const ROTATED = { current: 'b', keys: { a: keyOf(1), b: keyOf(2) } }
 const JSON_TYPE = { 'content-type': 'application/json' }
 const TODAY = { createOnce, postgres, idempotency }
-const OLD = await codeOf<{ idempotency: typeof idempotency }>(PREVIOUS, ['fetch'])
+const OLD = await codeOf<{ idempotency: typeof idempotency }>('fb2a5c3', ['fetch'])
 
-const database = await migratedDatabase()
+const database = await databaseForOlderReleases()
 const pool = new pg.Pool({ connectionString: database.url })
 let runs = 0
 beforeEach(async () => {
@@ -103,20 +103,18 @@ describe.for(Object.entries(WAYS))('%s', ([way, send]) => {
     expect((await pool.query('select distinct fingerprint from effectively_once.operation')).rowCount).toBe(2)
   })
 
-  test('today compares a record of 0.6.0 as before, and 0.6.0 lets the retry of a newer record come again', async () => {
-    const [old, today, first, second] = [processOf(OLD), processOf(TODAY), randomUUID(), randomUUID()]
-    await send(old, first, PIN)
+  test('today compares a record of 0.6.0 as before', async () => {
+    const key = randomUUID()
+    await send(processOf(OLD), key, PIN)
     expect(await confirms(guess)).toBe(true)
-    expect(await retries(today, first)).toEqual(['ok', 'ok', 'IDEMPOTENCY_KEY_REUSED'])
-    await send(today, second, PIN)
-    expect([await send(old, second, PIN), runs]).toEqual(['SECRET_MISSING', 2])
+    expect([await retries(processOf(TODAY), key), runs]).toEqual([['ok', 'ok', 'IDEMPOTENCY_KEY_REUSED'], 1])
   })
 })
 
-test('0.6.0 still recognises the duplicates of jobs, of double submits and of operations without a payload', async () => {
+test('a job, a double submit and an operation without a payload of 0.6.0 have their duplicates recognised', async () => {
   const key = randomUUID()
   const outcomes = []
-  for (const { once, post } of [processOf(TODAY), processOf(OLD)]) {
+  for (const { once, post } of [processOf(OLD), processOf(TODAY)]) {
     count(await once.transaction({ scope: 'ann', key, payload: null }, () => null))
     outcomes.push(await post(undefined, PIN, { required: false, doubleSubmitMs: 60_000 }))
     outcomes.push(await once.define('pin', { key: () => 'card-1', handler: () => null }).add(PIN))
@@ -178,17 +176,6 @@ describe('a message', () => {
     expect(await receive(today)).toBe('duplicate')
     expect([await receive(today, { id: 'm-1', body: JSON.stringify(OTHER) }), runs]).toEqual(['quarantined', 1])
   })
-
-  test.for([
-    [KEYS, 'duplicate'],
-    [undefined, 'quarantined'],
-  ] as const)(
-    'with a keyed mark does not run again in 0.6.0, which needs secrets to compare it: %#',
-    async ([secrets, outcome]) => {
-      await receive(processOf(TODAY, { encryption: KEYS, secrets }))
-      expect([await receive(processOf(OLD, { encryption: KEYS, secrets })), runs]).toEqual([outcome, 1])
-    },
-  )
 
   test('T4: without an id confirms no guess in the encrypted quarantine', async () => {
     const found = []

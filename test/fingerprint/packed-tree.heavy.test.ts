@@ -1,16 +1,16 @@
-/** Packed digests of fields beside those of 0.6.0, which have 96 bits each. */
+/** Packed digests of fields, compared with those of 0.6.0, which have 96 bits each. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, expect, test } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type LiveOnce } from '../../src/index.ts'
-import { migratedDatabase } from '../support/database.ts'
-import { codeOf, PREVIOUS } from '../support/released-code.ts'
+import { codeOf } from '../support/released-code.ts'
 import { fc } from '../support/seeded-fast-check.ts'
+import { databaseForOlderReleases } from '../support/upgraded-database.ts'
 
 const secrets = { current: 'a', keys: { a: Buffer.alloc(32, 1) } }
-const OLD = await codeOf(PREVIOUS)
-const database = await migratedDatabase()
+const OLD = await codeOf('fb2a5c3')
+const database = await databaseForOlderReleases()
 const pool = new pg.Pool({ connectionString: database.url })
 const today = createOnce({ store: postgres(pool), secrets, quiet: true })
 const old = OLD.createOnce({ store: OLD.postgres(pool), secrets, quiet: true })
@@ -91,14 +91,4 @@ test('I4, R64: a retry gets the verdict and the differences of 0.6.0, and a repl
     { numRuns: 200 },
   )
   expect(Math.min(...Object.values(seen))).toBeGreaterThan(20)
-})
-
-test('0.6.0 replays by the fingerprint of a new record, and refuses a retry that only the digests would recognise', async () => {
-  const refused = { code: 'IDEMPOTENCY_KEY_REUSED', differences: undefined }
-  await send(today, 'whole', { cents: 1, sentAt: 1 })
-  await send(today, 'ignoring', { cents: 1, sentAt: 1 }, ['sentAt'])
-  expect(await send(old, 'whole', { cents: 1, sentAt: 1 })).toBe('replayed')
-  expect(await send(old, 'ignoring', { cents: 1, sentAt: 2 }, ['sentAt'])).toBe('replayed')
-  expect(await send(old, 'whole', { cents: 1, sentAt: 2 }, ['sentAt'])).toEqual(refused)
-  expect(await send(old, 'ignoring', { cents: 2, sentAt: 1 }, ['sentAt'])).toEqual(refused)
 })

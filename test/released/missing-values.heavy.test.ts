@@ -1,28 +1,28 @@
-/** Work that the last release has stored under a scope or key with a missing value, which today's code refuses for new work. */
+/** Work that 0.6.0 has stored under a scope or key with a missing value, which today's code refuses for new work. */
 import pg from 'pg'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { idempotency, operationStatus } from '../../src/adapters/frameworks/fetch/index.ts'
 import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type LiveOnce, type LiveOp } from '../../src/index.ts'
-import { migratedDatabase } from '../support/database.ts'
-import { freshDatabase, sharedMongo } from '../support/mongodb.ts'
-import { codeOf, PREVIOUS } from '../support/released-code.ts'
+import { sharedMongo } from '../support/mongodb.ts'
+import { codeOf } from '../support/released-code.ts'
+import { databaseForOlderReleases, upgradedMongo } from '../support/upgraded-database.ts'
 import { drained, post } from './shop.ts'
 
 const today = { createOnce, postgres, mongodb, idempotency }
 type Code = typeof today
-const released = await codeOf<Code>(PREVIOUS, ['mongodb', 'fetch'])
+const released = await codeOf<Code>('fb2a5c3', ['mongodb', 'fetch'])
 
 const PLACES = {
   async PostgreSQL() {
-    const database = await migratedDatabase()
+    const database = await databaseForOlderReleases()
     const pool = new pg.Pool({ connectionString: database.url })
     onTestFinished(() => pool.end().then(() => database.drop()))
     return (code: Code) => code.postgres(pool)
   },
   async MongoDB() {
-    const { db } = await freshDatabase(sharedMongo)
+    const { db } = await upgradedMongo(sharedMongo)
     return (code: Code) => code.mongodb(db, { answerTimeoutMs: 60_000 })
   },
 }

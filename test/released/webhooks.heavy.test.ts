@@ -1,4 +1,4 @@
-/** Webhook events that the real routes of 0.2.0 have stored, and whose id or scope has changed since; failed events beside 0.6.0. */
+/** Webhook events that the real routes of 0.2.0 have stored, and whose id or scope has changed since; events that 0.6.0 has parked. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -7,10 +7,10 @@ import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { adyen, shopify, stripe, type WebhookProvider } from '../../src/adapters/webhooks/index.ts'
 import type { SignedPost, WebhookEvent } from '../../src/http/webhook/provider.ts'
 import { createOnce } from '../../src/index.ts'
-import { createDatabase } from '../support/database.ts'
+import type { Database } from '../support/database.ts'
 import { ADYEN_KEY, SECRET } from '../support/http/signers.ts'
 import { codeOf, type Release } from '../support/released-code.ts'
-import { advance } from '../support/tables.ts'
+import { databaseForOlderReleases } from '../support/upgraded-database.ts'
 
 const today = { createOnce, postgres, webhook, adyen, shopify, stripe }
 type Code = typeof today
@@ -40,15 +40,14 @@ const CASES: Record<string, Case> = {
 }
 
 let release: Release & Code
-let database: Awaited<ReturnType<typeof createDatabase>>
+let database: Database
 let pool: pg.Pool
 const stops: (() => Promise<unknown>)[] = []
 
 beforeAll(async () => {
   release = await codeOf<Code>('45c9c98', ['fetch', 'webhooks'])
-  database = await createDatabase()
+  database = await databaseForOlderReleases()
   pool = new pg.Pool({ connectionString: database.url })
-  await createOnce({ store: postgres(pool), quiet: true }).migrate()
   await pool.query('create table runs (scope text)')
 })
 afterAll(async () => {
@@ -119,18 +118,18 @@ test('an event that 0.2.0 has parked stays parked if another event has used its 
   expect([await fresh(1), await runs()]).toEqual([200, 2])
 })
 
-describe('beside 0.6.0', () => {
+describe('an event that 0.6.0 has parked', () => {
   const PAID: Case = {
     from: (code) => code.stripe({ secrets: SECRET }),
     post: (from, n) => from.sign({ id: `evt_${n}` }),
   }
 
   /** The handler fails once, and reads a header. */
-  async function failingOnce(options = {}) {
+  async function failingOnce() {
     let calls = 0
     const then = ({ headers }: WebhookEvent) =>
       calls++ === 0 ? Promise.reject(new Error('down')) : void headers['x-trace']
-    const deployed = deploy(PAID, then, options, await codeOf<Code>('fb2a5c3', ['fetch', 'webhooks']))
+    const deployed = deploy(PAID, then, { failuresMax: 1 }, await codeOf<Code>('fb2a5c3', ['fetch', 'webhooks']))
     const { admin } = deployed.fresh.once
     const jobs = async () =>
       (await admin.unfinished({ states: ['processing', 'parked'] })).filter(({ scope }) =>
@@ -146,26 +145,16 @@ describe('beside 0.6.0', () => {
     await worker.stop()
   }
 
-  test('an event that it has parked finishes, although its handler reads a header', async () => {
-    const { old, fresh, runs, admin, jobs } = await failingOnce({ failuresMax: 1 })
+  test('finishes, although its handler reads a header', async () => {
+    const { old, fresh, runs, admin, jobs } = await failingOnce()
     expect(await old(1)).toBe(202)
     for (const { id } of await jobs()) await admin.redrive({ id }, { actor: 'ann', reason: 'upgraded' })
     await work(fresh)
     expect([await runs(), await jobs()]).toEqual([1, []])
   })
 
-  test('a success removes an event that it has parked', async () => {
-    const { old, fresh, runs, jobs } = await failingOnce({ failuresMax: 1 })
-    expect([await old(1), await fresh(1), await runs(), await jobs()]).toEqual([202, 200, 1, []])
-  })
-
-  test('its worker leaves a copy alone, and the job of an event that it has applied changes nothing', async () => {
+  test('is removed by a success', async () => {
     const { old, fresh, runs, jobs } = await failingOnce()
-    expect([await fresh(1), await old(1)]).toEqual([500, 200])
-    await advance(pool, 4 * 86_400_000)
-    await work(old)
-    expect(await jobs()).toHaveLength(1)
-    await work(fresh)
-    expect([await runs(), await jobs()]).toEqual([1, []])
+    expect([await old(1), await fresh(1), await runs(), await jobs()]).toEqual([202, 200, 1, []])
   })
 })

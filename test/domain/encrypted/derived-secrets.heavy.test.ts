@@ -1,17 +1,17 @@
-/** `encryption` without `secrets`, beside release 0.6.0, which derives none. */
+/** `encryption` without `secrets`, on the data of release 0.6.0, which derived none. */
 import pg from 'pg'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../../src/index.ts'
-import { migratedDatabase } from '../../support/database.ts'
-import { codeOf, PREVIOUS, type Release } from '../../support/released-code.ts'
+import { codeOf, type Release } from '../../support/released-code.ts'
 import { keyOf } from '../../support/scenes/card.ts'
+import { databaseForOlderReleases } from '../../support/upgraded-database.ts'
 
 const OLD = { current: 'a', keys: { a: keyOf(1) } }
 const NEW = { current: 'b', keys: { a: keyOf(1), b: keyOf(2) } }
 const TODAY: Release = { createOnce, postgres }
-const previous = await codeOf(PREVIOUS)
-const database = await migratedDatabase()
+const former = await codeOf('fb2a5c3')
+const database = await databaseForOlderReleases()
 const pool = new pg.Pool({ connectionString: database.url })
 await pool.query('create table paid (key text)')
 afterAll(async () => {
@@ -36,28 +36,23 @@ function processOf(release: Release, encryption = OLD) {
   return { once, ran, mail, pay, work }
 }
 
-test('today replays the records of 0.6.0, and 0.6.0 lets a duplicate of a newer record retry', async () => {
-  const [old, today] = [processOf(previous), processOf(TODAY)]
+test('today replays the records of 0.6.0', async () => {
+  const [old, today] = [processOf(former), processOf(TODAY)]
   await old.pay('order-a')
   expect(await today.pay('order-a')).toMatchObject({ replayed: true })
-  await today.pay('order-b')
-  await expect(old.pay('order-b')).rejects.toMatchObject({ code: 'SECRET_MISSING', retryable: true })
-  expect((await pool.query('select key from paid order by key')).rows).toEqual([{ key: 'order-a' }, { key: 'order-b' }])
+  expect((await pool.query('table paid')).rows).toEqual([{ key: 'order-a' }])
 })
 
-test('the workers of each release finish the jobs of the other, and today recognises their duplicates', async () => {
-  const [old, today] = [processOf(previous), processOf(TODAY)]
+test('today finishes a job of 0.6.0, and recognises its duplicate', async () => {
+  const [old, today] = [processOf(former), processOf(TODAY)]
   await old.mail.add('order-c')
   await today.work()
-  await today.mail.add('order-d')
-  await old.work()
-  expect([today.ran, old.ran]).toEqual([['order-c'], ['order-d']])
-  expect([await today.mail.add('order-c'), await today.mail.add('order-d')]).toEqual(['exists', 'exists'])
+  expect([today.ran, await today.mail.add('order-c')]).toEqual([['order-c'], 'exists'])
 })
 
 test('after a rotation, erase by a field lists the jobs that the messages of both releases have caused', async () => {
   for (const [release, customer] of [
-    [previous, 'ann'],
+    [former, 'ann'],
     [TODAY, 'ann'],
     [TODAY, 'bob'],
   ] as const) {

@@ -1,4 +1,4 @@
-/** A database on which three listeners take a topic, for processes of today and of 0.6.0. */
+/** A database on which three listeners take a topic. */
 import { randomUUID } from 'node:crypto'
 import type { Db } from 'mongodb'
 import pg from 'pg'
@@ -13,20 +13,13 @@ import { columnsWith, mongoCellsWith } from '../../support/dump.ts'
 import { advance as advanceMongo, reusedDatabase } from '../../support/mongodb.ts'
 import { advance } from '../../support/tables.ts'
 
-interface Release {
-  readonly createOnce: typeof createOnce
-  readonly postgres: typeof postgres
-  readonly mongodb: typeof mongodb
-}
-
-export const TODAY: Release = { createOnce, postgres, mongodb }
 export const NAMES: readonly string[] = ['mail', 'sales', 'stock']
 export const CARD = 'card-4242-4242'
 
 export type Keys = Pick<OnceOptions<unknown>, 'encryption'>
 
 export interface Database {
-  readonly storeOf: (release: Release) => Store<unknown>
+  readonly store: () => Store<unknown>
   /** The number of shared bodies. */
   readonly bodies: () => Promise<number>
   /** The places that have the text, as `table.column`. */
@@ -40,7 +33,7 @@ export async function onPostgres(): Promise<Database & { readonly pool: pg.Pool 
   onTestFinished(() => pool.end().then(() => database.drop()))
   return {
     pool,
-    storeOf: (release) => release.postgres(pool) as Store<unknown>,
+    store: () => postgres(pool) as Store<unknown>,
     bodies: async () => (await pool.query('select from effectively_once.inbox_body')).rows.length,
     placesOf: (text) => columnsWith(pool, text),
     advance: (ms) => advance(pool, ms),
@@ -50,7 +43,7 @@ export async function onPostgres(): Promise<Database & { readonly pool: pg.Pool 
 export async function onMongo(url: string | undefined): Promise<Database & { readonly db: Db }> {
   const { db } = await reusedDatabase(url)
   const database: Database = {
-    storeOf: (release) => release.mongodb(db, { answerTimeoutMs: 60_000 }) as Store<unknown>,
+    store: () => mongodb(db, { answerTimeoutMs: 60_000 }) as Store<unknown>,
     bodies: () => db.collection('effectively_once.inbox_piece').countDocuments(),
     placesOf: async (text) => [...new Set((await mongoCellsWith(db, text)).map(({ column }) => column))],
     advance: (ms) => advanceMongo(db, ms),
@@ -71,7 +64,7 @@ interface Shop extends Database {
   readonly inbox: Store<unknown>['inbox']
   readonly got: Record<string, unknown[]>
   readonly warnings: Warning[]
-  readonly processOf: (release: Release, own?: Keys) => LiveOnce<unknown>
+  readonly processOf: (own?: Keys) => LiveOnce<unknown>
   readonly listen: (...given: Listening) => ReturnType<LiveOnce<unknown>['listen']>
   readonly workOff: (...given: Listening) => Promise<void>
   readonly add: (payloads: readonly object[], orderingKey?: string) => Promise<string[]>
@@ -80,12 +73,12 @@ interface Shop extends Database {
 
 export async function shopOn(database: Database, keys: Keys = {}): Promise<Shop> {
   const warnings: Warning[] = []
-  function processOf(release: Release, own: Keys = keys): LiveOnce<unknown> {
-    const once = release.createOnce({ store: database.storeOf(release), onEvent: (one) => warnings.push(one), ...own })
+  function processOf(own: Keys = keys): LiveOnce<unknown> {
+    const once = createOnce({ store: database.store(), onEvent: (one) => warnings.push(one), ...own })
     onTestFinished(() => once.close())
     return once
   }
-  const once = processOf(TODAY)
+  const once = processOf()
   const got: Record<string, unknown[]> = {}
 
   /** Starts the listeners, which keep their bodies in `got`. */
@@ -111,7 +104,7 @@ export async function shopOn(database: Database, keys: Keys = {}): Promise<Shop>
     return events.map(({ id }) => id)
   }
   await workOff(NAMES)
-  const { inbox } = database.storeOf(TODAY)
+  const { inbox } = database.store()
   const waiting = async () => (await inbox.listWaiting({ limit: 1_000 })).length
   return { ...database, once, inbox, got, warnings, processOf, listen, workOff, add, waiting }
 }

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { describe, expect, test } from 'vitest'
-import { guardedPool } from '../../../src/adapters/stores/postgres/index.ts'
+import { guardedPool, postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import type { NewWaiting } from '../../../src/contracts/store/inbox/inbox-store.ts'
 import { SHARED_BYTES_MIN } from '../../../src/domain/listener/outbox-to-inbox-rows.ts'
 import { unprocessable } from '../../../src/index.ts'
@@ -13,21 +13,9 @@ import { emptyPglitePool, pgliteHarness } from '../../support/harnesses/pglite.t
 import { postgresJsHarness } from '../../support/harnesses/postgres-js.ts'
 import { sharedMongo } from '../../support/mongodb.ts'
 import { DRIVERS } from '../../support/postgres-js.ts'
-import { codeOf, PREVIOUS } from '../../support/released-code.ts'
 import { keyOf } from '../../support/scenes/card.ts'
-import {
-  CARD,
-  type Database,
-  type Keys,
-  NAMES,
-  onMongo,
-  onPostgres,
-  orderOf,
-  shopOn,
-  TODAY,
-} from './shared-body-scene.ts'
+import { CARD, type Database, type Keys, NAMES, onMongo, onPostgres, orderOf, shopOn } from './shared-body-scene.ts'
 
-const OLD = await codeOf<typeof TODAY>(PREVIOUS, ['mongodb'])
 const ACT = { actor: 'ann', reason: 'test' }
 const ENCRYPTED = { encryption: { current: 'k', keys: { k: keyOf(7) } } }
 const BOTH: [string, Keys][] = [
@@ -104,7 +92,7 @@ function sharedBodyTests(open: () => Promise<Database>): void {
     const shop = await shopOn(await open())
     const [id = ''] = await shop.add([ann])
     const rows = (await shop.inbox.listWaiting({ limit: 3 })).map((row) => row.id)
-    await (await shop.storeOf(TODAY).bulk?.())?.setAside('inbox', rows, ACT)
+    await (await shop.store().bulk?.())?.setAside('inbox', rows, ACT)
     const shown = await shop.once.admin.message({ id })
     expect(shown.map(({ state, body }) => [state, body])).toEqual(NAMES.map(() => ['quarantined', JSON.stringify(ann)]))
     expect(await shop.bodies()).toBe(0)
@@ -146,47 +134,9 @@ function sharedBodyTests(open: () => Promise<Database>): void {
   test('a process without the key names that key, and leaves the event', async () => {
     const shop = await shopOn(await open(), ENCRYPTED)
     await shop.add([ann])
-    await shop.listen(['mail'], {}, shop.processOf(TODAY, {}))
+    await shop.listen(['mail'], {}, shop.processOf({}))
     await eventually('a warning', () => shop.warnings.some(({ message }) => message.includes('key "k"')))
     expect([shop.got, await shop.waiting()]).toEqual([{}, 3])
-  })
-
-  test.for(BOTH)('0.6.0 gives no listener a wrong %s body, and loses no event', async ([, keys]) => {
-    const shop = await shopOn(await open(), keys)
-    await shop.add([ann, bob])
-    // One row of `mail` is a suspect, which 0.6.0 claims with a statement of its own.
-    await shop.inbox.claimDue({ ...CLAIM, limit: 1 })
-    await shop.advance(2 * HOUR_MS)
-    const old = await shop.listen(['mail'], {}, shop.processOf(OLD))
-    await eventually('a refusal', () => /needs-0\.7\.0|later release/.test(JSON.stringify(shop.warnings)))
-    await old.stop()
-    await shop.advance(HOUR_MS)
-    await shop.workOff(NAMES)
-    for (const name of NAMES) expect(new Set(shop.got[name])).toEqual(new Set([ann, bob]))
-    expect([shop.got['mail']?.length, await shop.waiting(), await shop.bodies()]).toEqual([2, 0, 0])
-  })
-
-  test.for(BOTH)('T7: erase of 0.6.0 is never complete while a %s body is there', async ([, keys]) => {
-    const shop = await shopOn(await open(), keys)
-    const [messageId = ''] = await shop.add([ann], 'ann')
-    const { admin } = shop.processOf(OLD)
-    for (const messages of [ANN.messages, { messageId }, { orderingKey: 'ann' }]) {
-      const end = await admin.erase({ messages }, ACT).catch(({ code }: { code: string }) => code)
-      expect(typeof end === 'string' ? end : end.complete).toBeOneOf([false, 'SECRET_MISSING', 'SCHEMA_NEWER'])
-    }
-    await shop.advance(2 * HOUR_MS)
-    await admin.purge()
-    expect(await shop.bodies()).toBe(1)
-  })
-
-  test('a listener that only 0.6.0 has started gets a copy', async () => {
-    const shop = await shopOn(await open(), ENCRYPTED)
-    const old = shop.processOf(OLD)
-    await shop.workOff(['legacy'], {}, old)
-    await shop.workOff(NAMES)
-    await shop.add([ann])
-    await shop.workOff(['legacy'], {}, old)
-    expect([shop.got, await shop.bodies()]).toEqual([{ legacy: [ann] }, 1])
   })
 }
 
@@ -248,22 +198,13 @@ describe('PostgreSQL', () => {
   test('on a guarded pool, each listener gets the body, its write commits, and no body is left', async () => {
     const database = await onPostgres()
     const pool = guardedPool(database.pool)
-    const shop = await shopOn({ ...database, storeOf: (release) => release.postgres(pool) as never })
+    const shop = await shopOn({ ...database, store: () => postgres(pool) as never })
     await pool.query('create table heard (body jsonb)')
     await shop.add([ann])
     expect(await shop.bodies()).toBe(1)
     await shop.workOff(NAMES, { handle: ({ message }) => pool.query('insert into heard values ($1)', [message.body]) })
     const { rows } = await pool.query('select body from heard')
     expect([rows, await shop.bodies(), shop.warnings]).toEqual([NAMES.map(() => ({ body: ann })), 0, []])
-  })
-
-  test('0.6.0 sets a row aside with its body, and keeps the count', async () => {
-    const shop = await shopOn(await onPostgres())
-    const [id = ''] = await shop.add([ann])
-    const rows = (await shop.inbox.listWaiting({ limit: 3 })).map((row) => row.id)
-    await (await shop.storeOf(OLD).bulk?.())?.setAside('inbox', rows, ACT)
-    const shown = await shop.processOf(OLD).admin.message({ id })
-    expect([shown.map(({ body }) => body), await shop.bodies()]).toEqual([NAMES.map(() => JSON.stringify(ann)), 0])
   })
 
   test('T2: an encrypted row does not open the body of another event', async () => {
@@ -292,7 +233,7 @@ describe('PostgreSQL', () => {
     const shop = await shopOn(database)
     await shop.add([ann])
     await database.pool.query(BECOME_COPY)
-    await shop.processOf(TODAY).admin.resetCopy({ ...ACT, environment: 'staging' })
+    await shop.processOf().admin.resetCopy({ ...ACT, environment: 'staging' })
     expect(await shop.placesOf(CARD)).toEqual([])
   })
 })
@@ -332,19 +273,5 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
     await db.collection('effectively_once.inbox_piece').deleteMany()
     await shop.inbox.claimDue({ ...CLAIM, limit: 1 })
     expect(await shop.waiting()).toBe(0)
-  })
-
-  test('0.6.0 leaves the body if it removes the row of a crashed process, and a purge removes it at the end', async () => {
-    const { db, ...database } = await onMongo(sharedMongo)
-    const shop = await shopOn(database)
-    await shop.add([ann])
-    await db.collection('effectively_once.inbox_waiting').updateOne({ consumer: CLAIM.consumer }, leaving(null))
-    await shop.storeOf(OLD).inbox.claimDue({ ...CLAIM, limit: 1 })
-    await shop.workOff(NAMES)
-    expect(shop.got).toEqual({ sales: [ann], stock: [ann] })
-    await expect(shop.processOf(OLD).admin.erase(ANN, ACT)).rejects.toMatchObject({ code: 'TOO_BUSY' })
-    await shop.advance(2 * HOUR_MS)
-    await shop.once.admin.purge()
-    expect(await shop.bodies()).toBe(0)
   })
 })

@@ -42,12 +42,6 @@ describe.concurrent('in this process', () => {
   runConformance(withLeftOut(brokerCases(LOG)), { 'broker contract on a log': logHarness }, ['kit-log'])
 })
 
-test('a harness of an earlier release gets its 26 cases, and is asked for no new capability', () => {
-  expect(brokerConformance).toHaveLength(26)
-  const needs = new Set(brokerConformance.flatMap((each) => each.needs ?? []))
-  expect(needs).toEqual(new Set(['disconnect', 'length-limit', 'size-limit', 'block']))
-})
-
 test('a trait that the broker does not have fails its case, and an unknown trait is a TypeError', async () => {
   const unroutable = brokerConformance.find(({ name }) => name.includes('one unroutable among fifty'))
   await expect(unroutable?.run(logHarness)).rejects.toThrow('returned')

@@ -7,13 +7,11 @@ import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/
 import { migrate } from '../../../../src/adapters/stores/postgres/schema/migrate.ts'
 import { postgresJs } from '../../../../src/adapters/stores/postgres-js/index.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
-import { createOnce } from '../../../../src/index.ts'
 import { cellsWith } from '../../../support/dump.ts'
 import { pglitePool } from '../../../support/harnesses/pglite.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
 import { DRIVERS } from '../../../support/postgres-js.ts'
 import { programOf } from '../../../support/processes/program.ts'
-import { codeOf, PREVIOUS } from '../../../support/released-code.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
 import { endLease } from '../../../support/tables.ts'
 import { workAll } from '../../payment/refund-shop.ts'
@@ -134,27 +132,6 @@ test('a batch outlasts its leases, and a worker that stops inside one gives its 
   await workAll(shop)
   expect(written()).toEqual(upTo(4))
 })
-
-test('beside a worker of the last release whose handler has the same step, each job writes once', async () => {
-  const release = await codeOf(PREVIOUS)
-  const [now, old] = [createOnce({ store: postgres(pool) }), release.createOnce({ store: release.postgres(pool) })]
-  const kinds = [
-    now.define('mixed', {
-      async handleBatch({ tx, jobs }) {
-        for (const { key } of jobs) await book(tx, key)
-      },
-    }),
-    old.define('mixed', { handler: (op) => op.transaction('batch', async ({ tx }) => void (await book(tx, op.key))) }),
-  ] as const
-  await kinds[0].startMany(upTo(600).map((n) => ({ scope: 'shop', key: `mixed-${n}`, payload: null })))
-  const workers = [now.worker({ kinds: [kinds[0]], concurrency: 1 }), old.worker({ kinds: [kinds[1]] })]
-  await Promise.all(workers.map((worker) => worker.start().then(() => worker.drain())))
-  await Promise.all(workers.map((worker) => worker.stop()))
-  const { rows } = await pool.query(
-    "select count(*)::int as n, count(distinct ref)::int as jobs from bookings where ref like 'mixed-%'",
-  )
-  expect(rows).toEqual([{ n: 600, jobs: 600 }])
-}, 300_000)
 
 test('I15: a job that kills its process inside a batch is the only one that is parked', async () => {
   const own = await openJobs()

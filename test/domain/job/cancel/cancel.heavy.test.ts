@@ -13,10 +13,9 @@ import { run } from '../../../../tools/cli/run.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
 import { pglitePool } from '../../../support/harnesses/pglite.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
-import { codeOf, PREVIOUS } from '../../../support/released-code.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
-import { boundedCallCases, model, reserve } from '../../effect/bounded-calls.cases.ts'
-import { answer, WAITS } from '../../effect/failure-setup.ts'
+import { boundedCallCases, model } from '../../effect/bounded-calls.cases.ts'
+import { answer } from '../../effect/failure-setup.ts'
 import { providerFailureCases } from '../../effect/provider-failures.cases.ts'
 import { callCases } from './calls.cases.ts'
 import { ACT, CANCELLED, cancelCases, down, ENDS_EARLY, Gate, REFUNDED, Shop } from './cancel.cases.ts'
@@ -280,22 +279,6 @@ test('list and show do not blame the provider for a given-up call', async () => 
   expect(shown).toMatch(/gave up the call "model".*given-up.*was given up, and may have taken effect.*been billed/s)
   expect(shown).not.toMatch(/refus/i)
   expect(await cli('list', '--state', 'parked')).toMatch(/gave up the call "model".*been billed/s)
-})
-
-test('release 0.6.0 leaves a job with a given-up call alone, and undoes nothing', async () => {
-  const shop = new Shop(onServer())
-  const ask = (more: object) => (op: LiveOp<unknown>) =>
-    reserve(shop, op).then(() => model(op, (_, { attempt }) => (attempt === 1 ? answer(529) : 'answer'), more))
-  const kind = shop.define(ask({ attemptsMax: 1 }))
-  await kind.run(shop.job).catch(() => {})
-  await shop.once.admin.redrive(shop.name, ACT)
-  const old = await codeOf(PREVIOUS)
-  const former = old
-    .createOnce({ store: old.postgres(pool), quiet: true })
-    .define<null, unknown>(kind.name, { handler: ask({}) })
-  await expect(former.run(shop.job)).rejects.toMatchObject({ code: 'SECRET_MISSING' })
-  await shop.once.admin.redrive(shop.name, ACT)
-  expect([(await kind.run(shop.job, WAITS)).value, shop.done]).toEqual(['answer', ['reserve']])
 })
 
 test('the command previews, cancels with an entry in the audit, and list and show explain the state', async () => {

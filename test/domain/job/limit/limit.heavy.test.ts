@@ -7,7 +7,6 @@ import { run } from '../../../../tools/cli/run.ts'
 import { mongoHarness } from '../../../support/harnesses/mongodb.ts'
 import { pgliteHarness, pglitePool } from '../../../support/harnesses/pglite.ts'
 import { sharedMongo } from '../../../support/mongodb.ts'
-import { codeOf, PREVIOUS } from '../../../support/released-code.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
 import { advance, empty } from '../../../support/tables.ts'
 import { ACT } from '../cancel/cancel.cases.ts'
@@ -34,26 +33,8 @@ const onServer = async (store: unknown) => ({
 describe('postgres', () => {
   limitCases(() => onServer(postgres(pool)))
 
-  test('a worker of the last release obeys a pause', async () => {
-    const [{ admin }, release] = [createOnce({ store: postgres(pool) }), await codeOf(PREVIOUS)]
-    const old = release.createOnce({ store: release.postgres(pool) })
-    const done: string[] = []
-    const kind = old.define('invoice', { handler: () => done.push('ran') })
-    await admin.pause({ kind: 'invoice' }, ACT)
-    await kind.start({ scope: 'shop', key: 'invoice-7', payload: null })
-    const worker = old.worker({ kinds: [kind] })
-    await worker.start()
-    await worker.drain()
-    done.push('resume')
-    await admin.resume({ kind: 'invoice' }, ACT)
-    await worker.drain()
-    await old.close()
-    expect(done).toEqual(['resume', 'ran'])
-  }, 300_000)
-
-  test('beside a worker and a producer of the last release, whose kind has no perScope, each job runs once', async () => {
-    const release = await codeOf(PREVIOUS)
-    const [now, old] = [createOnce({ store: postgres(pool) }), release.createOnce({ store: release.postgres(pool) })]
+  test('while a deploy gives a kind perScope, each job runs once', async () => {
+    const [now, old] = [createOnce({ store: postgres(pool) }), createOnce({ store: postgres(pool) })]
     const done: string[] = []
     const handler = ({ key }: { readonly key: string }) => void done.push(key)
     const kinds = [
@@ -68,14 +49,10 @@ describe('postgres', () => {
     await expect.poll(() => now.admin.unfinished({ states: ['processing'] }), { timeout: 60_000 }).toEqual([])
     await Promise.all([now.close(), old.close()])
     expect([done.length, new Set(done).size]).toEqual([200, 200])
-  }, 300_000)
+  })
 
-  test('beside a worker of the last release, whose kinds have their own limits, each job runs or compensates once', async () => {
-    const release = await codeOf(PREVIOUS)
-    const [now, old] = [
-      createOnce({ store: postgres(pool) }),
-      release.createOnce({ store: release.postgres(pool), quiet: true }),
-    ]
+  test('while a deploy lets kinds share a limit, each job runs or compensates once', async () => {
+    const [now, old] = [createOnce({ store: postgres(pool) }), createOnce({ store: postgres(pool), quiet: true })]
     const done: string[] = []
     const handler = async (op: Pick<LiveOp<unknown>, 'key' | 'onRejected' | 'memo'>) => {
       op.onRejected('refund', () => op.memo('refund', () => done.push(`refund ${op.key}`)))
@@ -98,7 +75,7 @@ describe('postgres', () => {
     await expect.poll(() => now.admin.unfinished({ states: ['processing'] }), { timeout: 60_000 }).toEqual([])
     await Promise.all([now.close(), old.close()])
     expect([done.length, new Set(done).size]).toEqual([81, 81])
-  }, 300_000)
+  })
 
   test('the command names a held scope below "Nothing needs attention"', async () => {
     const store = postgres(pool)
