@@ -1,4 +1,4 @@
-/** The moves to `add` and `whenUnused` in CHANGELOG.md, with the page's code beside a process of the last release, and on jobs that 0.4.0 has stored. */
+/** The moves to `add` and `whenUnused` in CHANGELOG.md, with the page's code beside a process of the last release, and on jobs that 0.4.0 and 0.6.0 have stored. */
 import { readFileSync } from 'node:fs'
 import { compileFunction } from 'node:vm'
 import pg from 'pg'
@@ -7,13 +7,14 @@ import { expect, onTestFinished, test } from 'vitest'
 import { fencesOf } from '../../scripts/docs/markdown.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { type CallFacts, createOnce, type LiveKind, type LiveOp, rejected } from '../../src/index.ts'
-import { migratedDatabase } from '../support/database.ts'
 import { codeOf, PREVIOUS } from '../support/released-code.ts'
 import { advance } from '../support/tables.ts'
+import { databaseForOlderReleases } from '../support/upgraded-database.ts'
 import { drained } from './shop.ts'
 
 const today = { createOnce, postgres, rejected }
 const released = await codeOf<typeof today>(PREVIOUS)
+const former = await codeOf<typeof today>('fb2a5c3')
 const ancient = await codeOf<typeof today>('8f26f7a')
 
 const [, SECTION = ''] = readFileSync('CHANGELOG.md', 'utf8').split('### Move a checkout to whenUnused')
@@ -33,7 +34,7 @@ interface Program {
 }
 
 async function openShop({ page = PAGE, refundsInJob = false } = {}) {
-  const database = await migratedDatabase()
+  const database = await databaseForOlderReleases()
   const pool = new pg.Pool({ connectionString: database.url })
   onTestFinished(() => pool.end().then(() => database.drop()))
   await pool.query('create table seats (owner text, state text)')
@@ -147,7 +148,8 @@ async function openShop({ page = PAGE, refundsInJob = false } = {}) {
     return { listed: entries.length, doubled: refunds.length - due.refunds.length }
   }
 
-  return { ancient: oldProgram(ancient), old: oldProgram(released), moved, oldProgram, trade, audit }
+  const programs = { ancient: oldProgram(ancient), former: oldProgram(former), old: oldProgram(released), moved }
+  return { ...programs, oldProgram, trade, audit }
 }
 
 /** 0.4.0 refuses a direction. */
@@ -165,9 +167,10 @@ function evaluate(page: string, given: object): { checkout: Checkout; unused: Ch
 }
 
 test.for([
-  // The old checkout lists the payment of a job that it never began.
-  ['the old code begins and ends the jobs', 'old', 'old', 2],
+  // The old checkout lists each payment that a cancelled job has not read.
+  ['the old code begins and ends the jobs', 'old', 'old', 4],
   ['the new code ends the jobs of the old code', 'old', 'moved', 0],
+  ['the new code ends the jobs of 0.6.0', 'former', 'moved', 0],
   ['the new code ends the jobs of 0.4.0', 'ancient', 'moved', 0],
   ['the new code begins and ends the jobs', 'moved', 'moved', 0],
 ] as const)('with both webhooks, each payment is sold or refunded once if %s', async ([, starter, ender, listed]) => {

@@ -11,6 +11,7 @@ import { advance } from '../support/tables.ts'
 type Tx = pg.PoolClient
 
 const HOUR_MS = 3_600_000
+const ACT = { actor: 'ann', reason: 'checked' }
 const JOB = { scope: 'shop', key: 'a', payload: 1 }
 const numbers = (length: number) => Array.from({ length }, (_, n) => n + 1)
 const note = async (tx: Tx, what: unknown) => void (await tx.query('insert into notes values ($1)', [String(what)]))
@@ -91,7 +92,7 @@ test('its worker and listener keep working through the migration, and it starts 
   let isMigrated = false
   const migration = today.migrate().finally(() => (isMigrated = true))
   for (let after = 0; after < 30; after += Number(isMigrated)) await load()
-  expect((await migration).functions).toMatchObject({ before: null })
+  await migration
   await eventually('all is done', async () => (await notes()).length >= 2 * count)
   const all: string[] = await notes()
   expect(all.filter((one) => !one.startsWith('job'))).toEqual(numbers(count).map(String))
@@ -104,6 +105,18 @@ test('its worker and listener keep working through the migration, and it starts 
   expect((await restarted.migrate()).steps).toEqual([])
   await restarted.check()
   expect(await today.migrate()).not.toHaveProperty('functions')
+})
+
+test('its worker obeys a pause', async () => {
+  const { old, today, notes } = await migrated()
+  const kind = old.define('note', { handler: (op, n: number) => noting(op, n) })
+  await today.admin.pause({ kind: 'note' }, ACT)
+  await kind.start(JOB)
+  await work(old, kind)
+  expect(await notes()).toEqual([])
+  await today.admin.resume({ kind: 'note' }, ACT)
+  await work(old, kind)
+  expect(await notes()).toEqual(['1'])
 })
 
 test('it runs each job once that a dead worker had prefetched', async () => {
@@ -125,17 +138,17 @@ test("after a rollback it lists what today's code has listed, and finishes a rev
   const charge = (op: LiveOp<Tx>, result: unknown) =>
     op.effect('charge', { ...payment, facts: { ...facts, direction: 'in' }, call: () => result })
   const keys: string[] = []
-  const reverse = (direction: 'in' | 'reversal') => (op: LiveOp<Tx>) =>
+  const reverse = (op: LiveOp<Tx>) =>
     op.effect('reverse', {
       ...payment,
-      facts: { ...facts, direction },
+      facts: { ...facts, direction: 'reversal' },
       call: (_, { idempotencyKey }) => (keys.push(idempotencyKey) === 1 ? new Response(null, { status: 504 }) : null),
     })
   const handlers: Record<string, (op: LiveOp<Tx>) => unknown> = {
     rejected: (op) => charge(op, { id: 'ch_1' }).then(() => rejected('sold out')),
     open: (op) => charge(op, { id: 'pi_1', status: 'requires_action' }).then(() => noting(op, 'booked')),
     unkeyed: (op) => charge(op, new Response(null, { status: 504 })),
-    reversal: reverse('reversal'),
+    reversal: reverse,
   }
   for (const [key, handler] of Object.entries(handlers)) {
     await today
@@ -145,14 +158,13 @@ test("after a rollback it lists what today's code has listed, and finishes a rev
   }
   await advance(pool, HOUR_MS)
 
-  await work(old, old.define('reversal', { handler: reverse('in') }))
+  await work(old, old.define('reversal', { handler: reverse }))
   expect(keys).toEqual([keys[0], keys[0]])
   expect(await old.admin.unfinished({ states: ['processing', 'unknown', 'parked'] })).toMatchObject([
     { kind: 'unkeyed', state: 'unknown' },
   ])
   const entries = await old.admin.unaccounted()
   expect(entries.map(({ kind }) => String(kind)).sort()).toEqual(['open', 'rejected'])
-  for (const { providerKey } of entries)
-    await old.admin.accountFor({ providerKey }, { actor: 'ann', reason: 'checked' })
+  for (const { providerKey } of entries) await old.admin.accountFor({ providerKey }, ACT)
   expect(await today.admin.unaccounted()).toEqual([])
 })

@@ -12,11 +12,11 @@ import type { createOnce } from '../../src/index.ts'
 const run = promisify(execFile)
 const CACHE = resolve('.tmp/released')
 
-/** Release 0.6.0. Only its programs are frozen, and only its processes may run beside today's. */
-export const PREVIOUS = 'fb2a5c3'
+/** Release 0.7.0. Only its programs are frozen, and only its processes may run beside today's. */
+export const PREVIOUS = 'd743236'
 
-/** Releases 0.2.0 to 0.5.0 only write data that today's code must open. */
-export type Commit = '45c9c98' | '21815d9' | '8f26f7a' | 'ef7a131' | typeof PREVIOUS
+/** Releases 0.2.0 to 0.6.0 only write data that today's code must open. */
+export type Commit = '45c9c98' | '21815d9' | '8f26f7a' | 'ef7a131' | 'fb2a5c3' | typeof PREVIOUS
 
 export interface Release {
   readonly createOnce: typeof createOnce

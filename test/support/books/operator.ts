@@ -155,14 +155,14 @@ export class Operator {
     for (const effect of new Set(calls.map((call) => call.effect))) await this.#admin.accountForAll({ effect }, BULK)
   }
 
-  /** No order is charged twice, but beside an older worker the package cannot always tell. It then asks for a version. */
+  /** No order is charged twice, so the package must not ask for a version. */
   async #accountForOne(order: Order, { providerKey }: ListedCall): Promise<void> {
     try {
       await this.#admin.accountFor({ providerKey }, ACT)
     } catch (error) {
       const ifVersion = /pass (\w+) as ifVersion/.exec(String(error))?.[1]
       if (ifVersion === undefined) throw error
-      if (this.#world.plan.beside === undefined) order.faults.add('false alarm: several results')
+      order.faults.add('false alarm: several results')
       order.note('account with its version', await this.#admin.accountFor({ providerKey }, { ...ACT, ifVersion }))
     }
   }

@@ -24,7 +24,6 @@ import { CALM_ROUND, LONG_MS, type Plan, ROUND_MS, SETTLE_MS, World } from './wo
 const ROUNDS_MAX = 32
 /** Longer than the default retention, and shorter than that of the shop's kinds. */
 const WEEKS_LATER_MS = 40 * 86_400_000
-const ROUNDS_AFTER_ROLLOUT = 5
 
 export class Season {
   readonly #world: World
@@ -69,9 +68,6 @@ export class Season {
     await this.#inProcess(1, async (other) => {
       const billing = { ...shop, more: await announce(world, shop, 'billing') }
       const shipping = { ...other, more: await announce(world, other, 'shipping') }
-      // A rollout ends. Until then the last release may win each claim of a job that only a new worker finishes.
-      if (world.plan.beside !== undefined && world.round >= ROUNDS_MAX - ROUNDS_AFTER_ROLLOUT)
-        return await work([billing])
       await work(world.round % 2 === 0 ? [billing, shipping] : [shipping, billing])
     })
     await world.provider.settle()

@@ -73,9 +73,8 @@ export class Steps {
     }
   }
 
-  /** The last release refuses the option. */
   #bound(): { readonly attemptsMax?: number } {
-    return this.order.has('bounded') && this.#world.plan.beside === undefined ? { attemptsMax: 2 } : {}
+    return this.order.has('bounded') ? { attemptsMax: 2 } : {}
   }
 
   pay(name = 'charge'): Promise<Result> {

@@ -74,7 +74,7 @@ export class World {
     return (this.pauses.get(shape)?.round ?? this.round) < this.round
   }
 
-  /** The order of the event in ./routes.ts. Only new routes keep such an event. */
+  /** The order of the event in ./routes.ts. Those routes are today's, and refuse the `once` of another release. */
   get announced(): Order | undefined {
     return this.plan.beside === undefined ? this.orders.find(({ shape }) => shape === 'lateSeat') : undefined
   }

@@ -4,9 +4,8 @@ import { mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
 import { createOnce } from '../../../src/index.ts'
 import { shopOn } from './any-release-shop.ts'
 import { answerCalls } from './calls.ts'
-import { secrets } from './upgrade-secrets.ts'
 
 const { DATABASE_URL = '' } = process.env
-const once = createOnce({ store: mongodb(new MongoClient(DATABASE_URL).db(), { answerTimeoutMs: 60_000 }), secrets })
+const once = createOnce({ store: mongodb(new MongoClient(DATABASE_URL).db(), { answerTimeoutMs: 60_000 }) })
 
 answerCalls(shopOn(once, (tx, note) => tx.collection('notes').insertOne(note)))

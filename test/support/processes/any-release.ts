@@ -4,9 +4,8 @@ import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../../src/index.ts'
 import { shopOn } from './any-release-shop.ts'
 import { answerCalls } from './calls.ts'
-import { secrets } from './upgrade-secrets.ts'
 
 const { DATABASE_URL = '' } = process.env
-const once = createOnce({ store: postgres(new pg.Pool({ connectionString: DATABASE_URL })), secrets })
+const once = createOnce({ store: postgres(new pg.Pool({ connectionString: DATABASE_URL })) })
 
 answerCalls(shopOn(once, (tx, note) => tx.query('insert into notes values ($1, $2)', [note.what, note.process])))

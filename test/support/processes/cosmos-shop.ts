@@ -23,8 +23,6 @@ const database = client.database(DATABASE)
 const once = createOnce({
   store: cosmos(database.container('orders'), { own: database.container('once'), ChangeFeedStartFrom }),
   encryption: { current: 'a', keys: { a: Buffer.alloc(32, 7) } },
-  // Without it, 0.6.0 could not compare the fingerprints that today's code derives from the encryption key.
-  secrets: { current: 'a', keys: { a: Buffer.alloc(32, 8) } },
   outbox: { lanes: 2 },
   quiet: true,
 })

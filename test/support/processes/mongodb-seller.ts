@@ -11,7 +11,6 @@ import { idempotency } from '../../../src/adapters/frameworks/node/index.ts'
 import { mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
 import { createOnce } from '../../../src/index.ts'
 import { answerCalls } from './calls.ts'
-import { secrets } from './upgrade-secrets.ts'
 
 export interface Seller {
   /** Migrates, and returns the address to which a product's name is appended. */
@@ -22,7 +21,7 @@ export interface Seller {
 }
 
 const db = new MongoClient(process.env['DATABASE_URL'] ?? '').db()
-const once = createOnce({ store: mongodb(db, { answerTimeoutMs: 60_000 }), secrets, quiet: true })
+const once = createOnce({ store: mongodb(db, { answerTimeoutMs: 60_000 }), quiet: true })
 const moments = new EventEmitter()
 const holds = event(moments, 'holds')
 

@@ -1,0 +1,19 @@
+
+import pg from 'pg'
+import { createOnce } from 'effectively-once'
+import { postgres } from 'effectively-once/postgres'
+declare const connectionString: string
+const pool = new pg.Pool({ connectionString })
+const once = createOnce({ store: postgres(pool) })
+import type { Job } from 'bullmq'
+import { processor } from 'effectively-once/bullmq'
+declare const scope: string, key: (job: Job<{ orderId: string }>) => string
+declare const call: (request: { orderId: string }) => Promise<{ id: string }>
+
+{
+processor(once, { scope, key, mode: 'run' }, async (op, job) => {
+  await op.effect('charge', { request: job.data, call, delivery: 'at-most-once' })
+})
+}
+
+export {}

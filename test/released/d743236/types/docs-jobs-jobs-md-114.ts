@@ -1,0 +1,28 @@
+
+import pg from 'pg'
+import { createOnce } from 'effectively-once'
+import { postgres } from 'effectively-once/postgres'
+declare const connectionString: string
+const pool = new pg.Pool({ connectionString })
+const once = createOnce({ store: postgres(pool) })
+import { z } from 'zod'
+type Handler = (op: import('effectively-once').LiveOp<pg.PoolClient>) => Promise<void>
+type User = { id: number; company: string }
+type Question = { id: string; tokens: number }
+type Order = { id: string; isExpress: boolean }
+type Cart = { id: string }
+declare const handler: Handler, sendReceipt: Handler, remind: Handler
+declare const key: (question: Question) => string
+declare const sendInvoice: (op: unknown, cents: number) => Promise<void>
+
+{
+const invite = once.define('invite', {
+  key: (user: User) => user.id,
+  scope: (user) => user.company,
+  limit: { perScope: 4 },
+  handler,
+})
+await invite.cancel({ tenant: 'acme', key: 7 })
+}
+
+export {}

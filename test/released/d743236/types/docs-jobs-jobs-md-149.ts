@@ -1,0 +1,26 @@
+
+import pg from 'pg'
+import { createOnce } from 'effectively-once'
+import { postgres } from 'effectively-once/postgres'
+declare const connectionString: string
+const pool = new pg.Pool({ connectionString })
+const once = createOnce({ store: postgres(pool) })
+import { z } from 'zod'
+type Handler = (op: import('effectively-once').LiveOp<pg.PoolClient>) => Promise<void>
+type User = { id: number; company: string }
+type Question = { id: string; tokens: number }
+type Order = { id: string; isExpress: boolean }
+type Cart = { id: string }
+declare const handler: Handler, sendReceipt: Handler, remind: Handler
+declare const key: (question: Question) => string
+declare const sendInvoice: (op: unknown, cents: number) => Promise<void>
+
+{
+const receipt = { key: (order: Order) => order.id, exactScope: 'receipts', handler: sendReceipt }
+const usual = once.define('receipt', receipt)
+const urgent = once.define('receipt.urgent', { ...receipt, headStartMs: 3_600_000 })
+
+const addReceipt = (order: Order) => (order.isExpress ? urgent : usual).add(order)
+}
+
+export {}

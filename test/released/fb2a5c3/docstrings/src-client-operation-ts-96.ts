@@ -1,7 +1,0 @@
-
-import { createOperation, memoryStorage } from 'effectively-once/client'
-const storage = memoryStorage()
-const send = createOperation({ url: '/orders', body: { customer: 'c-1', cents: 4200 }, storage })
-const result = await send()
-
-export {}
