@@ -9,6 +9,7 @@ import type { ConsumerEvent, LiveMessageContext } from '../../src/index.ts'
 import { memoryBroker } from '../../tools/testing/index.ts'
 import { type CosmosDatabase, isRealAccount, openDatabase } from '../support/azure/cosmos/account.ts'
 import { loadCosmos } from '../support/frozen/cosmos.ts'
+import { firstInCi } from '../support/sized.ts'
 import { detailsCase, messageCases, piecesCase } from './messages.cases.ts'
 import {
   ACT,
@@ -16,6 +17,7 @@ import {
   again,
   brokerWith,
   consumed,
+  DAY_MS,
   duplicate,
   type Loaded,
   operation,
@@ -30,13 +32,16 @@ import {
 const partition = () => 'order-7'
 const inPartition = (key: string, payload: unknown = null) => ({ ...operation(key, payload), partition: partition() })
 
-describe.skipIf(isRealAccount).each([
+const RELEASES = [
   { commit: '21815d9', minor: 3 },
+  { commit: 'fb2a5c3', minor: 6 },
+  { commit: 'd743236', minor: 7 },
   { commit: '8f26f7a', minor: 4 },
   { commit: 'ef7a131', minor: 5 },
   { commit: '3ea1344', minor: 6 },
-  { commit: 'fb2a5c3', minor: 6 },
-])('the database of $commit', ({ commit, minor }) => {
+]
+
+describe.skipIf(isRealAccount).each(firstInCi(3, RELEASES))('the database of $commit', ({ commit, minor }) => {
   let database: CosmosDatabase
   let loaded: Loaded
   beforeAll(async () => {
@@ -124,5 +129,20 @@ describe.skipIf(isRealAccount).each([
       { body: 'parked' },
       { body: 'pending', headers: { tenant: 'acme' } },
     ])
+  })
+
+  if (minor < 7) return
+
+  // It stands last, because it moves the clock.
+  test('the stored periods show that the service has deleted the marks of a consumer', async () => {
+    // This consumer has written no mark since the upgrade.
+    const purgedUntilMs = async () => {
+      const { inbox } = database.store()
+      await inbox.listWaiting({ limit: 1 })
+      return await inbox.purgedUntilMs('tickets')
+    }
+    expect(await purgedUntilMs()).toBe(0)
+    database.standIn.aheadMs += 30 * DAY_MS
+    expect(await purgedUntilMs()).toBeGreaterThan(loaded.writtenAt.getTime() - AGE_MS)
   })
 })

@@ -4,13 +4,16 @@ import { idempotency, operationStatus, webhook } from '../../src/adapters/framew
 import { custom, github, stripe } from '../../src/adapters/webhooks/index.ts'
 import { createOnce, found, type LiveOnce, type LiveOp, type SchedulerEvent } from '../../src/index.ts'
 import { memoryBroker } from '../../tools/testing/index.ts'
+import { givenUpCases, sharedLimitCases } from './bounded-work.cases.ts'
 import { controlCases } from './controls.cases.ts'
 import { endingCases, openCallCases } from './endings.cases.ts'
 import { familyAndMoneyCases } from './family-and-money.cases.ts'
 import { jobCases } from './jobs.cases.ts'
+import { keptEventCases, keptMessageCases } from './kept-events.cases.ts'
 import { longLivedCases } from './long-lived.cases.ts'
 import { detailsCase, messageCases } from './messages.cases.ts'
 import { operatorCases } from './operator.cases.ts'
+import { outputCases } from './output.cases.ts'
 import { readerCases } from './readers.cases.ts'
 import {
   ACT,
@@ -306,6 +309,7 @@ export function databaseCases(minor: number, loaded: () => Loaded): void {
   describe.each(minor >= 6 ? ['', '-sealed'] : [])('families, money and doubt%s', (suffix) => {
     familyAndMoneyCases(() => loaded()[suffix === '' ? 'once' : 'sealed'], suffix)
   })
+  if (minor >= 7) casesSince070(loaded)
   // They stand last, because they expect that the other cases have accounted for their calls.
   operatorCases(loaded, `0.${minor}.0`)
 }
@@ -321,6 +325,17 @@ function casesSince040(loaded: () => Loaded): void {
   controlCases(loaded)
   detailsCase(loaded)
   readerCases(loaded)
+}
+
+function casesSince070(loaded: () => Loaded): void {
+  describe.each(['', '-sealed'])('output, given-up calls and kept events%s', (suffix) => {
+    const by = () => loaded()[suffix === '' ? 'once' : 'sealed']
+    outputCases(by, suffix)
+    givenUpCases(by, suffix)
+    keptEventCases(by, suffix)
+  })
+  sharedLimitCases(loaded)
+  keptMessageCases(loaded)
 }
 
 /** On MongoDB since 0.4.0. */

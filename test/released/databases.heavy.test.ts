@@ -12,7 +12,7 @@ import { createDatabase, type Database } from '../support/database.ts'
 import { loadPostgres } from '../support/frozen/postgres.ts'
 import { firstInCi } from '../support/sized.ts'
 import { databaseCases, ownEncryptionCase } from './database.cases.ts'
-import { ACT, AGE_MS, type Loaded, shopOn } from './shop.ts'
+import { ACT, AGE_MS, jobOf, type Loaded, operation, shopOn } from './shop.ts'
 
 const STATES_SINCE_040 = [
   ['each format of waits and signals', "step having array_agg(result_version::int) @> '{2003, 2004, 3003, 3004}'"],
@@ -41,6 +41,23 @@ const STATES_SINCE_060 = [
   ['the claim of a payment', "operation where scope like '%effectively-once:refund%'"],
 ]
 
+const STATES_SINCE_070 = [
+  ['each format of given-up calls', "step having array_agg(result_version::int) @> '{2007, 3007}'"],
+  ['a given-up call that took no effect', 'step where result_version = 2007 and looks = 32767'],
+  ['output in several rows', "step where name like '#out:%' group by operation_id having count(*) > 3"],
+  ['encrypted output', "step where name like '#out:%' and result_version = 1001"],
+  ['an open payment', "step where verdict = 'open'"],
+  ['a call that has ignored its key', "step where evidence like '%ignoresKey%'"],
+  ['a job that compensates before its first step', 'operation where compensates_early and kind_version < 0'],
+  ['the step that has started a job', "operation where causes ~ 'r[0-9a-f]{24}$'"],
+  ['a kept webhook event', 'operation where kind_version = 3'],
+  ['a kind that waits for a shared limit', 'control where shares is not null and waits_since is not null'],
+  ['a taken place of a shared limit', "control where name like 'limit:%' and cardinality(running) > 0"],
+  ['a plain and an encrypted shared body', 'inbox_body where waiting = 2 having count(*) = 2'],
+  ['a message that is set aside', 'inbox_waiting where wakes = id'],
+  ['the counter of a process', 'server_writer'],
+]
+
 /** This time is a number, so `pg_temp.at` has not moved it with the parent's row. The millisecond makes up for the dump's rounding. */
 function movedParentStarts(writtenAt: Date): string {
   const moved = `pg_temp.at(parent_start_ms + 1 - ${writtenAt.getTime()})`
@@ -50,11 +67,12 @@ function movedParentStarts(writtenAt: Date): string {
 /** The first one passes through every migration. */
 const RELEASES = [
   { commit: '5e9edd9', minor: 1, newestFile: 11 },
-  { commit: 'ef7a131', minor: 5, newestFile: 55 },
   { commit: 'fb2a5c3', minor: 6, newestFile: 58 },
+  { commit: 'd743236', minor: 7, newestFile: 63 },
   { commit: '45c9c98', minor: 2, newestFile: 23 },
   { commit: '21815d9', minor: 3, newestFile: 35 },
   { commit: '8f26f7a', minor: 4, newestFile: 51 },
+  { commit: 'ef7a131', minor: 5, newestFile: 55 },
   { commit: '3ea1344', minor: 6, newestFile: 57 },
 ]
 
@@ -91,12 +109,16 @@ describe.each(firstInCi(3, RELEASES))('the database of $commit', ({ commit, mino
       ['a provisional result', "operation where state = 'parked' and not_applied is not null"],
       ['a withdrawn failure', "step where name like '%:forgotten'"],
       ['each format of steps', "step having array_agg(result_version::int) @> '{1, 1001, 2001, 2002, 3001, 3002}'"],
-      ['each format of digests', "operation having array_agg(get_byte(member_digests, 0)) @> '{1, 2, 3}'"],
+      [
+        'each format of digests',
+        `operation having array_agg(get_byte(member_digests, 0)) @> '{${minor >= 7 ? 4 : 1}, 2, 3}'`,
+      ],
       ['a message that sleeps behind another', "inbox_waiting where due_at = 'epoch'"],
       ['a message without a handler', "inbox_waiting where due_at < 'epoch'"],
       ...(minor >= 4 ? STATES_SINCE_040 : []),
       ...(minor >= 5 ? STATES_SINCE_050 : []),
       ...(minor >= 6 ? STATES_SINCE_060 : []),
+      ...(minor >= 7 ? STATES_SINCE_070 : []),
     ])('it has %s', async ([, from]) => {
       expect((await pool.query(`select from effectively_once.${from}`)).rowCount).toBeGreaterThan(0)
     })
@@ -146,9 +168,21 @@ describe.each(firstInCi(3, RELEASES))('the database of $commit', ({ commit, mino
   test('lost commits are listed until a person accepts them', async () => {
     const { admin } = loaded.once
     const losses = async () => (await admin.standstills()).findings?.filter(({ state }) => state === 'commits-lost')
-    const loss = { from: '2027-01-04T09:30:00.000Z', to: '2027-01-04T09:31:00.000Z' }
-    expect(await losses()).toMatchObject([{ loss }])
-    expect(await admin.accountFor({ lostUntil: loss.to }, ACT)).toBe('accounted')
+    const proven = { from: '2027-01-04T09:30:00.000Z', to: '2027-01-04T09:31:00.000Z' }
+    const possible = { from: '2027-01-05T09:30:00.000Z', to: '2027-01-05T09:31:00.000Z', possible: true }
+    const stored = minor < 7 ? [proven] : [proven, possible]
+    expect(await losses()).toMatchObject(stored.map((loss) => ({ loss })))
+    for (const { to } of stored) expect(await admin.accountFor({ lostUntil: to }, ACT)).toBe('accounted')
     expect(await losses()).toEqual([])
+  })
+
+  if (minor < 7) return
+
+  test('a job whose start was lost is in doubt when its caller starts it again', async () => {
+    const { kind, work } = jobOf(loaded.once, 'lost-start', (op) =>
+      op.effect('post', { request: null, delivery: 'at-most-once', call: () => 'posted' }),
+    )
+    await loaded.once.transaction(operation('caller'), () => kind.start(operation(kind.name)))
+    expect(await work()).toBe('unknown')
   })
 })

@@ -1,6 +1,6 @@
 /**
- * Jobs that 0.6.0 has left halfway, in each state whose rule has changed since. Each one ends or is listed, and no call takes
- * effect twice or is lost. fb2a5c3/data/halfway-shop.mjs has their handlers.
+ * Jobs that a release has left halfway. Each one ends or is listed, and no call takes effect twice or is lost.
+ * COMMIT/data/halfway-shop.mjs has their handlers.
  */
 import { once as next } from 'node:events'
 import { createServer } from 'node:http'
@@ -10,6 +10,7 @@ import { idempotency } from '../../src/adapters/frameworks/fetch/index.ts'
 import { signedPost, standardWebhooks } from '../../src/adapters/webhooks/index.ts'
 import { createOnce, type LiveOnce, type LiveOp, type OnceOptions } from '../../src/index.ts'
 import { sharedMongo } from '../support/mongodb.ts'
+import { firstInCi } from '../support/sized.ts'
 import { type Fate, onMongo, onPostgres, type Place, sentBefore, shopAt } from './halfway.ts'
 import {
   AGE_MS,
@@ -30,7 +31,32 @@ const ends = (end: unknown, effects = ''): Fate => ({ end, effects, isListed: fa
 const listed = (end: unknown, effects = ''): Fate => ({ end, effects, isListed: true })
 
 /** The fate of each job after the upgrade steps. A second one is its fate if the handler is deployed unchanged. */
-const FATES: Readonly<Record<string, readonly [upgraded: Fate, unchanged?: Fate]>> = {
+type Fates = Readonly<Record<string, readonly [upgraded: Fate, unchanged?: Fate]>>
+
+const OF_BOTH: Fates = {
+  'key-sent': [ends('booked', 'charge')],
+  'key-unread': [listed('unfinished', 'charge')],
+  'key-unread-throttled': [ends('booked', 'charge')],
+  'key-own': [ends('booked', 'charge')],
+
+  'looked-once-of-two': [ends('booked', 'charge')],
+  'looked-too-early': [ends('booked', 'charge')],
+  'looked-and-throttled': [ends('booked', 'charge')],
+  'proved-early': [ends('booked', 'charge')],
+
+  'open-then-paid': [ends('booked', 'intent')],
+  'open-then-abandoned': [ends('rejected', 'intent')],
+  'open-and-may-stay': [ends('rejected', 'intent')],
+  // A stored result is not judged again.
+  'open-but-booked': [ends('booked', 'intent')],
+
+  'crashed-once': [ends('booked', 'charge')],
+  'crashed-thrice': [ends('booked', 'charge')],
+  'crashed-beside': [ends('booked', 'charge')],
+}
+
+const OF_060: Fates = {
+  ...OF_BOTH,
   'returned-401': [ends(401)],
   'returned-402': [ends(402)],
   'returned-422': [ends(422)],
@@ -60,27 +86,46 @@ const FATES: Readonly<Record<string, readonly [upgraded: Fate, unchanged?: Fate]
   'refund-unsent': [ends('rejected', 'pay refund'), listed('unfinished', 'pay')],
   'refund-declared': [ends('rejected', 'pay refund')],
   'reversal-in-doubt': [ends('rejected', 'pay reverse')],
-
-  'key-sent': [ends('booked', 'charge')],
-  'key-unread': [listed('unfinished', 'charge')],
-  'key-unread-throttled': [ends('booked', 'charge')],
-  'key-own': [ends('booked', 'charge')],
-
-  'looked-once-of-two': [ends('booked', 'charge')],
-  'looked-too-early': [ends('booked', 'charge')],
-  'looked-and-throttled': [ends('booked', 'charge')],
-  'proved-early': [ends('booked', 'charge')],
-
-  'open-then-paid': [ends('booked', 'intent')],
-  'open-then-abandoned': [ends('rejected', 'intent')],
-  'open-and-may-stay': [ends('rejected', 'intent')],
-  // A stored result is not judged again.
-  'open-but-booked': [ends('booked', 'intent')],
-
-  'crashed-once': [ends('booked', 'charge')],
-  'crashed-thrice': [ends('booked', 'charge')],
-  'crashed-beside': [ends('booked', 'charge')],
 }
+
+const OF_070: Fates = {
+  ...OF_BOTH,
+  'returned-401': [ends('booked', 'mail')],
+  'returned-422': [ends(422)],
+  'failed-at-mollie': [ends('declined')],
+  'failed-at-adyen': [ends('declined')],
+  'caught-402': [ends(402)],
+
+  'charge-done': [ends('booked', 'charge')],
+  'charge-in-doubt': [ends('booked', 'charge')],
+  'charge-throttled': [ends('booked', 'charge')],
+  'charge-reconciled': [ends('booked', 'charge')],
+  'charge-unsent': [ends('booked', 'charge')],
+  'compensation-in-doubt': [ends('rejected', 'charge refund')],
+  'compensation-unsent': [ends('rejected', 'charge refund')],
+  'rejects-itself': [listed('rejected', 'charge')],
+  'refunds-and-rethrows': [listed('unfinished', 'charge refund')],
+
+  refunded: [listed('rejected', 'refund')],
+  'refund-was-refused': [listed('rejected')],
+  'not-refunded': [ends('rejected', 'session mail back')],
+
+  'refund-done': [ends('rejected', 'pay refund')],
+  'refund-in-doubt': [ends('rejected', 'pay refund')],
+  'refund-unsent': [ends('rejected', 'pay refund')],
+  'reversal-in-doubt': [ends('rejected', 'pay reverse')],
+}
+
+const V060 = { commit: 'fb2a5c3', newestFile: 58, expected: OF_060 }
+const V070 = { commit: 'd743236', newestFile: 63, expected: OF_070 }
+const POSTGRES = { name: 'PostgreSQL', loader: onPostgres, isThere: true }
+const MONGODB = { name: 'MongoDB', loader: onMongo, isThere: sharedMongo !== undefined }
+const DATABASES = [
+  { ...V070, ...POSTGRES },
+  { ...V070, ...MONGODB },
+  { ...V060, ...POSTGRES },
+  { ...V060, ...MONGODB },
+]
 
 const EMAIL = 'ann@example.com'
 
@@ -94,10 +139,9 @@ async function mailAndNap(op: LiveOp<unknown>, payload: unknown): Promise<unknow
   return to
 }
 
-describe.each([
-  { name: 'PostgreSQL', load: onPostgres, isThere: true },
-  { name: 'MongoDB', load: onMongo, isThere: sharedMongo !== undefined },
-])('on $name', ({ load, isThere }) => {
+describe.each(firstInCi(3, DATABASES))('the data of $commit on $name', ({ loader, isThere, expected, ...frozen }) => {
+  const load = (edit?: (text: string) => string) => loader(frozen, edit)
+
   function loaded(): () => Place {
     let place: Place
     beforeAll(async () => {
@@ -114,17 +158,19 @@ describe.each([
   }
 
   describe.runIf(isThere)('jobs with calls', () => {
-    const [careful, hasty] = [loaded(), loaded()]
+    const careful = loaded()
+    const hasty = Object.values(expected).some(([, unchanged]) => unchanged !== undefined) ? loaded() : undefined
     let fates: Record<'upgraded' | 'unchanged' | 'upgradedLater', Record<string, Fate>>
     beforeAll(async () => {
-      const deploy = await shopAt(hasty())
-      const upgraded = await (await shopAt(careful()))(true)
+      const upgraded = await (await shopAt(frozen, careful()))(true)
+      // Without an upgrade step that changes a fate, one deploy stands for all three.
+      const deploy = hasty === undefined ? async () => upgraded : await shopAt(frozen, hasty())
       fates = { upgraded, unchanged: await deploy(false), upgradedLater: await deploy(true) }
-      expect(Object.keys(upgraded).sort()).toEqual(Object.keys(FATES).sort())
+      expect(Object.keys(upgraded).sort()).toEqual(Object.keys(expected).sort())
     }, 120_000)
 
-    test.for(Object.entries(FATES))('%s ends or is listed, with each call made once', ([name, expected]) => {
-      const [upgraded, unchanged = upgraded] = expected
+    test.for(Object.entries(expected))('%s ends or is listed, with each call made once', ([name, both]) => {
+      const [upgraded, unchanged = upgraded] = both
       expect({
         upgraded: fates.upgraded[name],
         unchanged: fates.unchanged[name],

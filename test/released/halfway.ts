@@ -1,4 +1,4 @@
-/** Today's side of fb2a5c3/data/write-halfway.mjs: the same shop on the loaded database, with a provider that works again. */
+/** Today's side of COMMIT/data/write-halfway.mjs: the same shop on the loaded database, with a provider that works again. */
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import pg from 'pg'
@@ -13,10 +13,16 @@ import { advance as advanceMongo, openDatabase, sharedMongo } from '../support/m
 import { advance } from '../support/tables.ts'
 import { AGE_MS, again, drained, operation } from './shop.ts'
 
-const DATA = 'test/released/fb2a5c3/data'
-const NEWEST_FILE = 58
 /** Enough for two looks, a repeat and a refund job, one after the other. */
 const ROUNDS = 5
+
+export interface Frozen {
+  readonly commit: string
+  /** The last migration of its release. */
+  readonly newestFile: number
+}
+
+const fileOf = ({ commit }: Frozen, name: string) => resolve('test/released', commit, 'data', name)
 
 export interface Place {
   store(): Store<unknown>
@@ -25,12 +31,12 @@ export interface Place {
 }
 
 /** `edit` changes the text of the frozen file before it is loaded. */
-export type Load = (edit?: (text: string) => string) => Promise<Place>
+export type Load = (frozen: Frozen, edit?: (text: string) => string) => Promise<Place>
 
-export const onPostgres: Load = async (edit = String) => {
+export const onPostgres: Load = async (frozen, edit = String) => {
   const database = await createDatabase()
   const pool = new pg.Pool({ connectionString: database.url })
-  await loadPostgres(pool, edit(readFileSync(`${DATA}/halfway.sql`, 'utf8')), NEWEST_FILE, AGE_MS)
+  await loadPostgres(pool, edit(readFileSync(fileOf(frozen, 'halfway.sql'), 'utf8')), frozen.newestFile, AGE_MS)
   await postgres(pool).migrate()
   return {
     store: () => postgres(pool) as Store<unknown>,
@@ -39,9 +45,9 @@ export const onPostgres: Load = async (edit = String) => {
   }
 }
 
-export const onMongo: Load = async (edit = String) => {
+export const onMongo: Load = async (frozen, edit = String) => {
   const { db, close } = await openDatabase(sharedMongo)
-  const writtenAt = await loadMongo(db, edit(readFileSync(`${DATA}/halfway.jsonl`, 'utf8')))
+  const writtenAt = await loadMongo(db, edit(readFileSync(fileOf(frozen, 'halfway.jsonl'), 'utf8')))
   await advanceMongo(db, writtenAt.getTime() + AGE_MS - Date.now())
   const store = () => mongodb(db, { answerTimeoutMs: 60_000 }) as Store<unknown>
   await store().migrate()
@@ -76,8 +82,11 @@ export interface Fate {
 type Kinds = Readonly<Record<string, LiveKind<unknown, unknown, unknown>>>
 
 /** Returns a function that deploys the shop, lets an hour pass, and gives the fate of each job. */
-export async function shopAt(place: Place): Promise<(isUpgraded: boolean) => Promise<Record<string, Fate>>> {
-  const { defineJobs } = (await import(resolve(DATA, 'halfway-shop.mjs'))) as {
+export async function shopAt(
+  frozen: Frozen,
+  place: Place,
+): Promise<(isUpgraded: boolean) => Promise<Record<string, Fate>>> {
+  const { defineJobs } = (await import(fileOf(frozen, 'halfway-shop.mjs'))) as {
     defineJobs: (...given: unknown[]) => Kinds
   }
   const open = () => createOnce({ store: place.store(), quiet: true, purge: false })

@@ -49,7 +49,7 @@ export function jobCases(loaded: () => Loaded): void {
   })
 
   test('the jobs that a killed worker has not finished run once, and the others do not run', async () => {
-    const unfinished = (await loaded().once.admin.unfinished({ states: ['processing'] })).filter(
+    const unfinished = (await loaded().once.admin.unfinished({ states: ['processing'], limit: 1_000 })).filter(
       ({ kind }) => kind === 'short',
     )
     expect(unfinished.length).toBeGreaterThanOrEqual(5)

@@ -14,12 +14,13 @@ import { takeOverCases } from './take-over.cases.ts'
 
 /** CI loads the newest database. The release run has the older ones, and the worker. */
 const isRelease = sized(false, false, true)
-const NEWEST = [{ commit: 'fb2a5c3', minor: 6 }]
+const NEWEST = [{ commit: 'd743236', minor: 7 }]
 const OLDER = [
   { commit: '21815d9', minor: 3 },
   { commit: '8f26f7a', minor: 4 },
   { commit: 'ef7a131', minor: 5 },
   { commit: '3ea1344', minor: 6 },
+  { commit: 'fb2a5c3', minor: 6 },
 ]
 const DATABASES = isRelease ? OLDER : NEWEST
 const PARENT_START = 'job.family.parentStartMs'

@@ -3,6 +3,15 @@ import pg from 'pg'
 import { runMigrations } from '../../../src/adapters/stores/postgres/schema/migrate.ts'
 import { shippedMigrations } from '../../../src/adapters/stores/postgres/schema/schema.ts'
 
+const FILLED_BY_MIGRATIONS = ['migration', 'outbox_lane', 'secret', 'server_start']
+
+/** With the values of the writer's server, the loaded database would be a copy, or a new server that needs a check. */
+const OF_LOADING_SERVER: Readonly<Record<string, string>> = {
+  system_identifier: '(pg_control_system()).system_identifier',
+  cluster: '(pg_control_system()).system_identifier',
+  started_ms: 'floor(extract(epoch from pg_postmaster_start_time()) * 1000)',
+}
+
 export async function dumpPostgres(client: pg.Client): Promise<string> {
   const writtenAt = new Date().toISOString()
   const { rows: tables } = await client.query<{ name: string; columns: string[]; types: string[] }>(
@@ -39,11 +48,11 @@ export async function dumpPostgres(client: pg.Client): Promise<string> {
 export async function loadPostgres(pool: pg.Pool, rows: string, newestFile: number, ageMs: number): Promise<void> {
   const files = (await shippedMigrations()).filter(({ version }) => version <= newestFile)
   await runMigrations(pool, files)
-  const secret = rows.includes('into effectively_once.secret') ? ', effectively_once.secret' : ''
+  const replaced = FILLED_BY_MIGRATIONS.filter((name) => rows.includes(`into effectively_once.${name} (`))
   // The rows replace those of the table `migration`, so `migrate` compares today's files with the released checksums.
   await pool.query(`
     set local session_replication_role = replica;
-    truncate effectively_once.migration, effectively_once.outbox_lane${secret};
+    truncate ${replaced.map((name) => `effectively_once.${name}`).join()};
     create function pg_temp.at(ms bigint) returns timestamptz return now() + (ms - ${ageMs}) * interval '1 millisecond';
     ${rows}`)
 }
@@ -58,7 +67,7 @@ function literalOf(name: string, type: string | undefined, writtenAt: string): s
     // The years 1900 and 1970 are states, which time does not move.
     return unless(`isfinite(${column}) and ${column} > '1971-01-01'`, `'pg_temp.at(' || ${ms} || ')'`)
   }
-  // With the id of the writer's cluster, a relay would take the loaded database for a copy.
-  if (name === 'system_identifier') return unless(`${column} is not null`, `'(pg_control_system()).system_identifier'`)
+  const own = OF_LOADING_SERVER[name]
+  if (own !== undefined) return unless(`${column} is not null`, pg.escapeLiteral(own))
   return `quote_nullable(${column})`
 }
