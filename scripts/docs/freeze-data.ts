@@ -25,6 +25,8 @@ const FILES = {
   'cosmos.jsonl': onCosmos,
   'halfway.sql': () => onPostgres('write-halfway.mjs'),
   'halfway.jsonl': () => onMongo('write-halfway.mjs'),
+  'left.sql': () => onPostgres('write-left.mjs'),
+  'left.jsonl': () => onMongo('write-left.mjs'),
 }
 for (const name of readdirSync(folder)) if (name.endsWith('.mjs')) copyFileSync(join(folder, name), join(project, name))
 for (const [name, dump] of Object.entries(FILES)) {

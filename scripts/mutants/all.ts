@@ -33,6 +33,7 @@ import { providerMutants } from './provider.ts'
 import { refundMutants } from './refunds.ts'
 import { refusedMutants } from './refused.ts'
 import { repairMutants } from './repairs.ts'
+import { rightDefaultMutants } from './right-defaults.ts'
 import { schemaMutants } from './schemas.ts'
 import { serviceBusMutants } from './service-bus.ts'
 import { sqsMutants } from './sqs.ts'
@@ -68,6 +69,7 @@ export const mutants: readonly Mutant[] = [
   ...providerMutants,
   ...compensationMutants,
   ...cancelMutants,
+  ...rightDefaultMutants,
   ...endingMutants,
   ...waitMutants,
   ...outputMutants,

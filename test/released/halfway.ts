@@ -20,9 +20,12 @@ export interface Frozen {
   readonly commit: string
   /** The last migration of its release. */
   readonly newestFile: number
+  /** Of its dumps. Default `halfway`. */
+  readonly dump?: string
 }
 
 const fileOf = ({ commit }: Frozen, name: string) => resolve('test/released', commit, 'data', name)
+const dumpOf = (frozen: Frozen, type: string) => fileOf(frozen, `${frozen.dump ?? 'halfway'}.${type}`)
 
 export interface Place {
   store(): Store<unknown>
@@ -36,7 +39,7 @@ export type Load = (frozen: Frozen, edit?: (text: string) => string) => Promise<
 export const onPostgres: Load = async (frozen, edit = String) => {
   const database = await createDatabase()
   const pool = new pg.Pool({ connectionString: database.url })
-  await loadPostgres(pool, edit(readFileSync(fileOf(frozen, 'halfway.sql'), 'utf8')), frozen.newestFile, AGE_MS)
+  await loadPostgres(pool, edit(readFileSync(dumpOf(frozen, 'sql'), 'utf8')), frozen.newestFile, AGE_MS)
   await postgres(pool).migrate()
   return {
     store: () => postgres(pool) as Store<unknown>,
@@ -47,7 +50,7 @@ export const onPostgres: Load = async (frozen, edit = String) => {
 
 export const onMongo: Load = async (frozen, edit = String) => {
   const { db, close } = await openDatabase(sharedMongo)
-  const writtenAt = await loadMongo(db, edit(readFileSync(fileOf(frozen, 'halfway.jsonl'), 'utf8')))
+  const writtenAt = await loadMongo(db, edit(readFileSync(dumpOf(frozen, 'jsonl'), 'utf8')))
   await advanceMongo(db, writtenAt.getTime() + AGE_MS - Date.now())
   const store = () => mongodb(db, { answerTimeoutMs: 60_000 }) as Store<unknown>
   await store().migrate()

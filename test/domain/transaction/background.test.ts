@@ -68,15 +68,19 @@ test.for(Object.entries(LOOPS))('a %s that a failed request has started has no c
   expect(seen.filter((context) => context !== undefined)).toEqual([])
 })
 
-test('a worker that is started outside a work has no context of its caller either', async () => {
-  const once = createOnce({ store: memory() })
-  let seen: string | undefined
-  const kind = once.define('look', { handler: () => (seen = tenant.getStore() ?? 'none') })
-  await tenant.run('acme', () => started(once.worker({ kinds: [kind] })))
-  await kind.start(fresh())
-  await eventually('the job has run', () => seen !== undefined)
-  expect(seen).toBe('none')
-})
+test.for(Object.entries(LOOPS))(
+  'a %s that is started outside a work has no context of its caller',
+  async ([, start]) => {
+    const once = createOnce({ store: memory(), quiet: true })
+    const seen: unknown[] = []
+    const look = () => (seen.push(tenant.getStore()), null)
+    const feed = await tenant.run('acme', () => start(once, look))
+    const before = seen.length
+    await feed()
+    await eventually('the loop has worked', () => seen.length > before)
+    expect(seen.filter((context) => context !== undefined)).toEqual([])
+  },
+)
 
 test('the handler of a runner that a failed request has started is not part of that request', async () => {
   const once = createOnce({ store: memory(), quiet: true })
