@@ -47,7 +47,7 @@ async function idsOf(once: LiveOnce<unknown>): Promise<readonly string[]> {
       ids.push(await op.transaction('tell', ({ outbox }) => outbox.add({ topic: 'closed', payload: null })))
     },
   })
-  await once.schedule('close-year', { kind, payload: null, cron: '0 0 1 1 *' }).passTick()
+  await once.schedule('close-year', { kind, payload: null, cron: '0 0 1 1 *' }).passTick?.()
   await drained(once.worker({ kinds: [kind] }))
   expect(ids).toHaveLength(2)
   return ids
