@@ -14,7 +14,7 @@ import type { PgPool } from '../connection/driver-types.ts'
 import { currentTransaction } from './current-transaction.ts'
 import { sendLate, watchedClient } from './late-queries.ts'
 import { lentClient } from './lent-client.ts'
-import type { LibraryExpectations } from './library-expectations.ts'
+import { announcedToPrisma, type LibraryExpectations } from './library-expectations.ts'
 import { type PlainPool, plainPool } from './plain-pool.ts'
 import { inOwnContext, releaseOf, withMembers } from './pool-proxy.ts'
 import { catalogOf } from './triggers-and-setters-lookup.ts'
@@ -72,7 +72,9 @@ export function poolFor<P extends PgPool>(pool: P, plain: PlainPool, expectation
     const current = currentTransaction(plain)
     if (current === undefined) return earlyClient(plain, args, () => plain.connect())
     const late = async () => watchedClient(current.work, await plain.connect())
-    const connecting = current.isOver ? current.late(late) : lentClient(current, plain, expectations)
+    const connecting = current.isOver
+      ? current.late(late)
+      : announcedToPrisma(lentClient(current, plain, expectations), pool)
     return answered(args, () => Promise.resolve(connecting), releaseOf)
   }
   const query = (...args: unknown[]): unknown => {

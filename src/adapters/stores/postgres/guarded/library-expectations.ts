@@ -6,6 +6,9 @@
 
 import { OnceError } from '../../../../shared/errors.ts'
 
+/** `this.#lastUsed.set(client, clock.now())`, also after a minifier. */
+const NOTES_RELEASE = /\.set\([\w$]+, ?[\w$]+\.now\(\)\)$/
+
 export interface LibraryExpectations {
   /** Stands for the library's own pool, if it has one. */
   readonly pool?: object | undefined
@@ -39,4 +42,17 @@ export function refuseUnjoinedPrisma([statement]: readonly unknown[], pool: obje
     'A query of Prisma was not sent: without joinPool() Prisma can run it in the transaction of another request',
     { hint: 'Call joinPool(prisma, pool) directly after new PrismaClient(), before the client connects.' },
   )
+}
+
+/**
+ * Prisma 8 notes when the pool has last released each client. After one failed check of any connection, it destroys the socket of
+ * every client without a later note, and the pool never releases a lent one. Only its listener is called, because others may
+ * count releases or reset the client.
+ */
+export function announcedToPrisma<C extends object>(client: C, pool: object): C {
+  const listeners = (pool as { listeners?(event: string): unknown[] }).listeners?.('release') ?? []
+  for (const listener of listeners as ((error: undefined, client: C) => void)[]) {
+    if (NOTES_RELEASE.test(String(listener))) listener(undefined, client)
+  }
+  return client
 }
