@@ -84,7 +84,7 @@ export function pathOf(rows: readonly StepRecord[]): StoredPath {
   const withdrawals = new Map<string, StepRecord>()
   for (const change of changes) {
     const { what, row } = change
-    if (what === 'forgotten' && !isInForce(row, steps.get(row.name), newest.get(row.name))) continue
+    if (what === 'forgotten' && !isInForce(row, steps, newest.get(row.name))) continue
     newest.set(row.name, change)
     if (what === 'forgotten' && row.result !== FORGOTTEN.lost) withdrawals.set(row.name, row)
   }
@@ -114,10 +114,11 @@ export async function afterRedrives(
   )
 }
 
-/** A row of an earlier release leaves a stored failure standing, so that the handler's reaction to it is judged again. */
-function isInForce({ result }: StepRecord, step: StepRecord | undefined, before: Change | undefined): boolean {
-  if (result === null) return step !== undefined || before === undefined || before.what === 'forgotten'
-  return result !== FORGOTTEN.awaitsRedrive
+/** If a change has followed the failure, a row of an earlier release leaves it standing, so that the handler's reaction is judged again. */
+function isInForce(row: StepRecord, steps: ReadonlyMap<string, StepRecord>, before: Change | undefined): boolean {
+  if (row.result !== null) return row.result !== FORGOTTEN.awaitsRedrive
+  if (steps.has(row.name) || before === undefined || before.what === 'forgotten') return true
+  return [...steps.values()].every((step) => step.position <= row.position || isSetAside(step, row))
 }
 
 /** If an earlier release has run a step after its compensation, that job must not succeed unseen. */
