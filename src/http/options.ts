@@ -184,7 +184,7 @@ export interface RouteOptions<Req> extends LateRepeatOptions {
    * Default: the header `Idempotency-Key`.
    *
    * @remarks
-   * The value of a field is an integer or 1 to 255 ASCII characters. With `form`, this option renames the hidden field, whose value
+   * The value of a field is an integer of any size, or 1 to 255 ASCII characters. With `form`, this option renames the hidden field, whose value
    * must not contain quotes, `<`, `>` or `&`. If callers compress their bodies, put the parser before the guard.
    */
   readonly keyFrom?: KeyFrom | undefined
@@ -293,10 +293,10 @@ export interface RouteOptions<Req> extends LateRepeatOptions {
    */
   readonly storeIf?: ((status: number) => boolean) | undefined
   /**
-   * Decides whether the handler's writes are committed when a stored response is an error. Default: no, they are rolled
-   * back from 400 on.
+   * Decides whether the writes of a 4xx other than 408 commit. `true` commits them with a response that is stored, so not with a
+   * 401, 403 or 429. `'unstored'` commits them and stores nothing, so a retry writes again. Default: they are rolled back.
    */
-  readonly commitOn?: ((status: number) => boolean) | undefined
+  readonly commitOn?: ((status: number) => boolean | 'unstored') | undefined
   /**
    * Selects the fields of the body that matter, so that values which change with every attempt are ignored. A key can
    * be reused with other values in all other fields.
@@ -367,7 +367,7 @@ export interface RouteOptions<Req> extends LateRepeatOptions {
   readonly unstorable?: 'refuse' | 'pass' | undefined
   /** Whether to store responses. With `false` only their status and reference are stored. Default true. */
   readonly keepResponse?: boolean | undefined
-  /** How long a response is stored, milliseconds. Default 24 hours; 1 to `retentionMs`. */
+  /** How long a response is stored, milliseconds. Default 24 hours, or the stated horizon if that is longer; 1 to `retentionMs`. */
   readonly responseRetentionMs?: number | undefined
   /** How long the key stays in use, milliseconds. Default 30 days; 1_000 to 10 years. */
   readonly retentionMs?: number | undefined

@@ -60,8 +60,8 @@ export interface LiveOnce<Tx> {
    * scope, key and payload return that outcome without running `work`.
    *
    * At most one outcome commits, together with the writes of `work` and its messages. `work` itself may start more than
-   * once: it starts again in a new transaction after a deadlock or a crash, and for a duplicate the code before its
-   * first statement may run. So write through `tx`, and call other services with `once.run`.
+   * once: it starts again in a new transaction after a deadlock or a crash. So write through `tx`, and call other
+   * services with `once.run`.
    *
    * @remarks
    * A redirect that `work` throws, as in Next.js, rolls the transaction back. If `work` may have written, a TypeError takes its

@@ -103,6 +103,42 @@ test.for(Object.entries(LATE))(
   },
 )
 
+const byHeader = (req: object) => `user:${(req as express.Request).get('x-user')}`
+
+test.for<[string, Options, object]>([
+  ['req.user', {}, { user: ANN }],
+  ['the subject of a token', {}, { auth: { sub: 'ann' } }],
+  ['a bare id', {}, { userId: 'ann' }],
+  ["mode: 'run'", { mode: 'run', whenInProgress: 'wait' }, { user: ANN }],
+])('if the scope names the late caller, only the same credentials get the response: %s', async ([, options, late]) => {
+  const app = () => onExpress(guard({ ...options, scope: byHeader }), setting(late))
+  const [first, other] = [await caller(app()), await caller(app())]
+  const own = { 'x-user': 'ann', authorization: 'Bearer of-ann', cookie: 'sid=ann' }
+  await first(own)
+  for (const call of [first, other]) {
+    const replay = await call(own)
+    expect([replay.headers['idempotent-replayed'], replay.json()]).toEqual(['true', HOME])
+    for (const headers of [
+      { 'x-user': 'ann' },
+      { ...own, authorization: 'Bearer of-bob' },
+      { ...own, cookie: 'sid=bob' },
+    ]) {
+      const answer = await call(headers)
+      expect([answer.status, answer.text.includes('Ann')]).toEqual([409, false])
+    }
+  }
+  expect(codes).toEqual([])
+})
+
+test.for<[string, Record<string, string>]>([
+  ['the request has no credentials to compare', { 'x-user': 'ann' }],
+  ['the scope only contains the id', { 'x-user': 'joanna', cookie: 'sid=ann' }],
+])('a late caller gets no replay if %s', async ([, headers]) => {
+  const call = await caller(onExpress(guard({ scope: byHeader }), setting({ user: ANN })))
+  await call(headers)
+  expect([(await call(headers)).status, codes]).toEqual([409, ['middleware-order']])
+})
+
 test('a response that was stored without that check is held back once the route has shown its order', async () => {
   await (await caller(onExpress(guard())))()
   const call = await caller(onExpress(guard(), setting({ user: ANN })))

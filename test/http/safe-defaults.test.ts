@@ -35,6 +35,12 @@ describe.each(ADAPTERS.map((adapter) => [adapter.name, adapter] as const))('on %
     expect(handler).not.toHaveBeenCalled()
   })
 
+  test("weakKeys: 'allow' frees a tenant that ends in null, and none with undefined", async () => {
+    const { call, runsOnce } = await serve({ options: { weakKeys: 'allow' } })
+    expect(await runsOnce({ tenant: 'dev-null', key: 'first-order' })).toBe(true)
+    expect((await call({ tenant: 'user:undefined', key: 'first-order' })).status).toBe(500)
+  })
+
   test('a PUT with a key runs once, and one without a key runs each time', async () => {
     const { runsOnce } = await serve({ method: 'PUT' })
     expect([await runsOnce({ key: 'tap-7' }), await runsOnce({})]).toEqual([true, false])

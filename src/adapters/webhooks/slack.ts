@@ -24,7 +24,7 @@ const TIMESTAMP = 'x-slack-request-timestamp'
  *
  * @remarks
  * An event is identified by `event_id`, and a command or interaction by `trigger_id`. Slack never sends commands and interactions
- * again. The route also answers `ssl_check`.
+ * again. Their user sees a failure and may repeat the command, so a failed one is parked. The route also answers `ssl_check`.
  *
  * @throws {TypeError} An option is missing, unknown or wrong.
  */
@@ -65,6 +65,7 @@ export function slack<Payload = Unchecked>(options: TimedOptions<Payload>): Webh
   )
   return {
     ...provider,
+    isFromPerson: isForm,
     read: async (post, compressed) =>
       isCertificateCheck(post)
         ? { kind: 'handshake', response: wholeReply({ status: 200 }) }

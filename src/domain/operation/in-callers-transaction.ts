@@ -93,7 +93,7 @@ export function inTransaction<Tx>(engine: Engine<Tx>, given: Tx | LibraryTransac
       call?.about(attempt, operation.key)
       refuseOwnClaim(attempt.id)
       await operations.assertTransaction(tx)
-      await screenKey(engine, attempt, operation.key, tx)
+      await screenKey(engine, attempt, operation.key, { tx })
       let answer = await operations.claimIn(tx, attempt)
       // One refusal of the key's lock alone may be an accident of timing; a second one is not.
       if (answer.verdict === 'otherPayload') answer = await operations.claimIn(tx, attempt)

@@ -9,22 +9,38 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { processWide } from '../../shared/process-wide.ts'
 
+/** Only as a whole part of the text, because names have it too: `undefined.jpg`, `ann@undefined.io`. */
+const UNDEFINED = /(?<![\p{L}\p{N}])undefined(?![\p{L}\p{N}.@])|\[object \w+\]/u
+
 /**
- * `null` and `NaN` count only at the end of a segment, because names have them too: `null-island`, `ann.null@example.org`. One random
- * id in eight million ends with `-NaN`, and its other capitals tell it from a template.
+ * Only at the end of a segment, because more names have them: `null-island`, `ann.null@example.org`. One random id in eight million
+ * ends with `-NaN`, and its other capitals tell it from a template.
  */
-const MISSING = /undefined(?![a-z\d])|\[object \w+\]|(?<![A-Za-z\d])(?:null|NaN(?<![A-Z][\w-]*[-_]NaN))(?![^:/|,;#"])/
+const NULL = /(?<![A-Za-z\d])(?:null|NaN(?<![A-Z][\w-]*[-_]NaN))(?![^:/|,;#"])/
+
+export type WeakKeys = 'report' | 'refuse' | 'allow'
 
 /** @param text - A key, a part of a scope, or a scope as JSON. */
 export function hasMissingValue(text: string): boolean {
-  return MISSING.test(text)
+  return hasUndefined(text) || NULL.test(text)
+}
+
+/** A workspace may be called `dev-null`. No option frees `undefined`, which would let all callers without an id share their results. */
+export function isScopeMissing(scope: string, rule: WeakKeys): boolean {
+  return rule === 'allow' ? hasUndefined(scope) : hasMissingValue(scope)
+}
+
+function hasUndefined(text: string): boolean {
+  return UNDEFINED.test(text)
 }
 
 export const MISSING_VALUE = 'has a missing value, such as undefined or null'
 
 export function missingInScope(): TypeError {
   return inOwnWords(
-    new TypeError(`The scope ${MISSING_VALUE}, so different callers would share it. Correct the code that makes it`),
+    new TypeError(
+      `The scope ${MISSING_VALUE}, so different callers would share it. Correct the code that makes it. If a real name ends in null or NaN, set weakKeys: 'allow'`,
+    ),
   )
 }
 

@@ -18,8 +18,8 @@ export interface TransactionOptions extends LateRepeatOptions {
   /** How long to wait for another process, milliseconds. Default 10_000; 1 to 300_000. */
   readonly waitMs?: number | undefined
   /**
-   * Skips the check for duplicates before the work, which makes the call a little cheaper. A duplicate then
-   * runs in the database and is rolled back at the end. Default false.
+   * Skips the check for duplicates before the work, which saves a round trip. A duplicate then
+   * runs its work, and is rolled back at the end. Default false.
    */
   readonly optimistic?: boolean | undefined
   /** Isolation level of the transaction. Default: the setting of the database. */

@@ -89,6 +89,11 @@ export interface ResponseMeta {
   readonly eventType?: string
   /** The route's `authorizeReplay` decides which callers may see the response. Without one, the caller was authenticated after the guard. */
   readonly restricted?: true
+  /**
+   * A digest of the credentials of a caller that was authenticated after the guard. Only they get the response. `body` says
+   * `not-kept` then, so that a reader which cannot compare them, such as release 0.7.0, withholds it.
+   */
+  readonly credentials?: string
 }
 
 export const REFERENCE_LENGTH_MAX = 2_048

@@ -370,7 +370,7 @@ function readOptions(options: TransactionOptions): TransactionSettings {
     whenExpired: read.whenExpired(options.whenExpired),
     horizonMs: read.horizonMs(options.horizonMs),
     gated: !read.optimistic(options.optimistic),
-    eager: false,
+    eager: options.optimistic !== true,
     workKind: 'callback',
   }
 }

@@ -27,6 +27,15 @@ export class Ending {
   }
 }
 
+/** The work's writes commit without a record, so its key stays free. The call then fails with `reason`. */
+export class Unrecorded {
+  readonly reason: Error
+
+  constructor(reason: Error) {
+    this.reason = reason
+  }
+}
+
 /** The ending that a work's return value stands for. */
 export function endingOf(value: unknown): Ending {
   if (value instanceof Ending) return value

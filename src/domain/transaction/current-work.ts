@@ -41,6 +41,14 @@ interface Running {
   branches?: Undoable['branches']
   /** Set when the work has thrown or was rolled back. */
   isUndone?: boolean
+  /** When it was rolled back, by `performance.now()`. */
+  undoneAtMs?: number
+  /** Set by a route that has refused its request for good, so that no retry repeats the handler (./late-writes.ts). */
+  isFinal?: boolean
+  /** Names the route whose handler it is or runs in, for warnings. */
+  route?: (() => string) | undefined
+  /** The error of its first write through the unwrapped pool or client (./refused-write.ts). */
+  refusedWrite?: Error | undefined
   /** Set when a route's handler has given its response. */
   hasAnswered?: boolean
   /** The error that has left the work. */
@@ -86,6 +94,8 @@ class Work implements Running {
   readonly origin: Origin | undefined
   joined: Joined | undefined
   isUndone = false
+  route: (() => string) | undefined
+  refusedWrite: Error | undefined
   hasAnswered = false
   thrown: unknown
   jobs: Link[] | undefined
@@ -107,6 +117,7 @@ class Work implements Running {
     this.id = source.id
     this.source = source
     this.around = around
+    this.route = around?.route
     this.tx = tx
     this.outbox = outbox
     this.buffer = buffer
@@ -180,6 +191,13 @@ export function refuseNestedStep(attempt: object): void {
 /** The function that runs here, for `isInside`. Undefined outside of all. */
 export function currentWork(): object | undefined {
   return running.getStore()
+}
+
+/** Call it in the work or step that runs a route's handler, which it returns. */
+export function noteRoute(route: () => string): WorkInTransaction | undefined {
+  const work = running.getStore()
+  if (work !== undefined) work.route = route
+  return work
 }
 
 /** Whether the caller was started by this function (`currentWork`), directly or in a step. */

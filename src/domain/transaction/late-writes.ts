@@ -1,6 +1,9 @@
 /**
  * Late writes: after a rollback, the code of that work or inner transaction writes nothing, and its error does not end the process.
  *
+ * A framework may start a timer for all customers during one request, and the timer keeps that context. So the refusal ends after some
+ * seconds if no retry can repeat the writes. Otherwise a warning says that it stays.
+ *
  * The rejected promise is often that of the application's async function, which the package cannot reach. A listener for
  * `unhandledRejection` would silence all other rejections, and would not stop the application's own listener from exiting. So
  * `process.emit` is wrapped, at the first such error.
@@ -16,6 +19,9 @@ import type { Reporter } from '../../shared/reporter.ts'
 /** The members of a work (./current-work.ts) that show a rollback. */
 export interface Undoable {
   readonly isUndone?: boolean
+  readonly undoneAtMs?: number
+  readonly isFinal?: boolean
+  readonly route?: (() => string) | undefined
   readonly thrown?: unknown
   readonly buffer?: { isInUndoneCallback(): boolean } | undefined
   readonly branches?: { hasLateCaller(): boolean } | undefined
@@ -40,6 +46,8 @@ interface Filter {
 }
 
 const WRAPPERS_MAX = 4
+/** The branches of a handler end within this time. Code that runs later has a life of its own. */
+const BRANCHES_MS = 5_000
 export const OUTSIDE_HINT = 'Use outside() for a write that must stay.'
 export const LATE_HINT: string = `Wait for all branches, for instance with Promise.allSettled(). ${OUTSIDE_HINT}`
 
@@ -51,12 +59,31 @@ export function isLateBranch(work: Undoable): boolean {
 }
 
 export function isRolledBack(work: Undoable): boolean {
-  return work.isUndone === true || isLateBranch(work)
+  return !mayWriteAgain(work) && (work.isUndone === true || isLateBranch(work))
+}
+
+export function mayWriteAgain(work: Undoable): boolean {
+  return work.isFinal === true && isLongOver(work)
+}
+
+function isLongOver({ undoneAtMs }: Undoable): boolean {
+  return undoneAtMs !== undefined && performance.now() - undoneAtMs > BRANCHES_MS
 }
 
 export function lateWrite(work: Undoable, name = 'a query'): OnceError {
+  if (isLongOver(work)) reportLastingRefusal(work)
   const message = `A call (${name}) was not sent: its request, message, step or transaction has failed or was rolled back`
   return filtered(new OnceError('NOT_A_TRANSACTION', message, { hint: LATE_HINT }), work, name)
+}
+
+function reportLastingRefusal({ origin, route }: Undoable): void {
+  const name = route?.() ?? 'A transaction, message or step'
+  origin?.reporter.report(
+    'timer-refused',
+    `${name} has failed and left code behind, such as a timer. Its writes stay refused, because a retry would double them. ` +
+      'If that code serves other work too, restart this process, and start the code before the first request or in outside()',
+    name,
+  )
 }
 
 /** If no code handles this error, it becomes a warning. */

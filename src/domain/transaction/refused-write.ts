@@ -21,10 +21,12 @@ export function noteAnswer(work: object | undefined): void {
   if (work !== undefined) (work as WorkInTransaction).hasAnswered = true
 }
 
-/** Also gives a warning, because the application may catch the error and go on without the write. */
+/** The work cannot commit afterwards, because the application may catch the error and go on without the write. */
 export function refusedWrite(work: WorkInTransaction, write: string | undefined, way: string, cure: string): OnceError {
   const message = `A write${write === undefined ? '' : ` (${write})`} through ${way} was refused: it would commit apart from the guarded transaction, and a retry would repeat it`
   const hint = `Write through tx, or ${cure}. ${OUTSIDE_HINT}`
   work.origin?.reporter.report('pool-beside-transaction', `${message}. ${hint.slice(0, -1)}`, write)
-  return filtered(new OnceError('NOT_A_TRANSACTION', message, { hint }), work, write ?? 'a query')
+  const error = new OnceError('NOT_A_TRANSACTION', message, { hint })
+  work.refusedWrite ??= error
+  return filtered(error, work, write ?? 'a query')
 }

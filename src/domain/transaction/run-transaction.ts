@@ -173,8 +173,9 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
   /** 4. Write the record and the messages, and commit. */
   #commit(value: unknown): void {
     if (this.#phase !== 'open') return
-    // The work caught a conflict. Its result may be a reaction to that, and must not become final.
-    if (this.#transaction.conflict !== undefined) return this.#fail(this.#transaction.conflict)
+    // The work caught a conflict or a refusal. Its result may be a reaction to that, and must not become final.
+    const caught = this.#transaction.conflict ?? this.#running?.refusedWrite
+    if (caught !== undefined) return this.#fail(caught)
     try {
       const record = this.#hooks.record(value)
       if (record === DISCARD) return this.#rollBack(this.#reasons.whyDiscarded())
@@ -194,7 +195,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
     if (this.#phase !== 'open') return
     const rows = this.#outbox.end()
     this.#outbox.refuseDoubt()
-    const links = storedLinks(this.#running, rows)
+    const links = record === undefined ? undefined : storedLinks(this.#running, rows)
     const committing = this.#transaction.commit(links === undefined ? record : { ...record, links }, rows)
     this.#phase = 'committing'
     committing.then(
@@ -251,6 +252,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
     noteTransactionEnd(work)
     if (end.kind === 'committed' || end.kind === 'unresolved') return work.joined?.committed()
     work.isUndone = true
+    work.undoneAtMs = performance.now()
   }
 
   #fail(error: unknown): void {

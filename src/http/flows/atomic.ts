@@ -12,16 +12,18 @@ import { ownCodeOf } from '../../domain/operation/call-event.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { isFinished } from '../../domain/operation/is-finished.ts'
 import { settle, type TransactionSettings } from '../../domain/operation/retry-loop.ts'
+import { Unrecorded } from '../../domain/operation/work-result.ts'
 import type { LiveWorkContext } from '../../domain/transaction/context.ts'
+import { noteRoute, type WorkInTransaction } from '../../domain/transaction/current-work.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { type Exchange, type GuardAnswer, instead, UNRECORDED } from '../exchange.ts'
 import { AtomicContext } from '../handler/atomic-context.ts'
-import { awaitLateWrites, reportUnprotectedWrites } from '../handler/unprotected-writes.ts'
+import { awaitLateWrites, reportLostCount, reportUnprotectedWrites } from '../handler/unprotected-writes.ts'
 import type { Policy } from '../policy.ts'
 import { callerLeft } from '../reports/overload.ts'
 import { routeOf } from '../reports/route-name.ts'
-import { endingOfResponse } from '../response/commit-decision.ts'
-import { isAuthenticatedLate, signOf } from '../response/late-authentication.ts'
+import { endingOfResponse, fateOf } from '../response/commit-decision.ts'
+import { lateCallerOf, signOf } from '../response/late-authentication.ts'
 import { acceptedResponse } from '../response/problem.ts'
 import { replayOf } from '../response/replay.ts'
 import { headOf } from '../response/response.ts'
@@ -29,7 +31,7 @@ import { recordedHeaders } from '../response/retention-header.ts'
 import { leaveSessionUnsaved } from '../response/session-on-replay.ts'
 import type { References } from '../routes/operation-url-references.ts'
 
-/** Thrown by our own work to roll back without storing anything; never seen outside. */
+/** Ends our own work without storing anything; never seen outside. */
 const RELEASE = new Error('released')
 
 /** A look-up saves a replay two round trips and costs a first request one, so each replay pays for two look-ups. */
@@ -40,6 +42,7 @@ interface Run {
   hasStarted: boolean
   /** The handler has responded with a 4xx, and may have counted that in the session. */
   isRefused: boolean
+  work: WorkInTransaction | undefined
 }
 
 export class AtomicFlow<Tx, Req> {
@@ -72,7 +75,7 @@ export class AtomicFlow<Tx, Req> {
         throw error
       }
     }
-    const run: Run = { hasStarted: false, isRefused: false }
+    const run: Run = { hasStarted: false, isRefused: false, work: undefined }
     try {
       this.#refuseKnownBusy(attempt)
       // An overload may have begun during a look-up.
@@ -84,6 +87,7 @@ export class AtomicFlow<Tx, Req> {
         settingsOf(this.#engine, this.#policy, exchange),
       )
       if (found.replayed) this.#addLooks(LOOKS_OF_REPLAY)
+      else if (run.work !== undefined) run.work.isFinal = true
       return found.replayed
         ? instead(await replayOf(this.#engine, this.#policy, exchange, attempt, found.record, key))
         : this.#recorded
@@ -139,7 +143,13 @@ export class AtomicFlow<Tx, Req> {
     }
   }
 
-  #workOf(exchange: Exchange<Tx, Req>, { id }: Attempt, key: string | undefined, references: References, run: Run) {
+  #workOf(
+    exchange: Exchange<Tx, Req>,
+    { id, scope }: Attempt,
+    key: string | undefined,
+    references: References,
+    run: Run,
+  ) {
     return async (context: LiveWorkContext<Tx>) => {
       if (run.hasStarted)
         throw new OnceError(
@@ -148,6 +158,8 @@ export class AtomicFlow<Tx, Req> {
         )
       if (exchange.hasLeft?.() === true) throw callerLeft(this.#engine.store)
       run.hasStarted = true
+      const name = () => routeOf(this.#policy, exchange)
+      run.work = noteRoute(name)
       // A key of the server comes again with the customer's next equal order, so the handler must not pass it on to a provider.
       const route = { engine: this.#engine, policy: this.#policy, exchange, id }
       const handed =
@@ -155,13 +167,22 @@ export class AtomicFlow<Tx, Req> {
       const sign = signOf(exchange.request)
       const produced = await exchange.run(handed, this.#policy.passUnstorable)
       const sender = key === undefined ? undefined : { key, headers: exchange.headers }
-      const isPrivate = isAuthenticatedLate(this.#policy, exchange, sign, produced)
-      const ending = endingOfResponse(produced, id, this.#policy, { sender, resource: handed.namedResource, isPrivate })
-      const name = routeOf(this.#policy, exchange)
       const { status } = headOf(produced)
+      const fate = fateOf(status, this.#policy)
+      const late = lateCallerOf(this.#policy, exchange, sign, produced, scope)
+      const ending = endingOfResponse(produced, id, this.#policy, {
+        sender,
+        resource: handed.namedResource,
+        late,
+        fate,
+      })
       run.isRefused = status >= 400 && status < 500
-      if (ending?.state === 'succeeded') reportUnprotectedWrites(this.#engine, this.#policy, name, handed, status)
-      else await awaitLateWrites(status)
+      if (fate === 'commit' || fate === 'unstored') {
+        reportUnprotectedWrites(this.#engine, this.#policy, name(), handed, status)
+        return ending ?? new Unrecorded(RELEASE)
+      }
+      await awaitLateWrites(status)
+      reportLostCount(this.#engine, name(), context.tx, status)
       if (ending === undefined) throw RELEASE
       return ending
     }

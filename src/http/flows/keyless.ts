@@ -11,10 +11,11 @@
 import type { Engine } from '../../domain/operation/engine.ts'
 import { runKeyless } from '../../domain/operation/keyless-transaction.ts'
 import type { LiveWorkContext } from '../../domain/transaction/context.ts'
+import { noteRoute, type WorkInTransaction } from '../../domain/transaction/current-work.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { type Exchange, type GuardAnswer, instead, UNRECORDED } from '../exchange.ts'
 import { AtomicContext } from '../handler/atomic-context.ts'
-import { awaitLateWrites, reportUnprotectedWrites } from '../handler/unprotected-writes.ts'
+import { awaitLateWrites, reportLostCount, reportUnprotectedWrites } from '../handler/unprotected-writes.ts'
 import type { Policy } from '../policy.ts'
 import { callerLeft } from '../reports/overload.ts'
 import { routeOf } from '../reports/route-name.ts'
@@ -88,19 +89,27 @@ export class KeylessFlow<Tx, Req> {
   }
 
   async #runUnrecorded(exchange: Exchange<Tx, Req>, partition: string | undefined): Promise<GuardAnswer> {
+    const name = () => routeOf(this.#policy, exchange)
+    let refused: WorkInTransaction | undefined
     const work = async (context: LiveWorkContext<Tx>) => {
       if (exchange.hasLeft?.() === true) throw callerLeft(this.#engine.store)
+      const own = noteRoute(name)
       const handed = new AtomicContext(context, { engine: this.#engine, policy: this.#policy, exchange })
       // Nothing is stored, so the response may have any size and form.
       const { status } = headOf(await exchange.run(handed, true))
-      if (fateOf(status, this.#policy) !== 'commit') {
-        await awaitLateWrites(status)
-        return false
+      const fate = fateOf(status, this.#policy)
+      if (fate === 'commit' || fate === 'unstored') {
+        reportUnprotectedWrites(this.#engine, this.#policy, name(), handed, status)
+        return true
       }
-      reportUnprotectedWrites(this.#engine, this.#policy, routeOf(this.#policy, exchange), handed, status)
-      return true
+      await awaitLateWrites(status)
+      reportLostCount(this.#engine, name(), context.tx, status)
+      if (fate === 'reject') refused = own
+      return false
     }
     await runKeyless(this.#engine, work, settingsOf(this.#engine, this.#policy, exchange), partition)
+    // A client does not retry such a status.
+    if (refused !== undefined) refused.isFinal = true
     return UNRECORDED
   }
 }

@@ -20,7 +20,7 @@ import { doubleSubmitIntent, doubleSubmitPolicy } from '../request/double-submit
 import type { ParsedKey } from '../request/key.ts'
 import { fingerprintOfRequest, type Intent, operationOf, tenantIfAny, tenantOf } from '../request/operation-identity.ts'
 import { weaknessOfSent } from '../request/weak-key.ts'
-import { fateOf } from '../response/commit-decision.ts'
+import { isStoredStatus } from '../response/commit-decision.ts'
 import { PLAIN_CODES } from '../response/problem.ts'
 import { type HeaderList, headerOf, isEventStream } from '../response/response.ts'
 import { countRefusal, reportCount } from '../routes/key-adoption-counts.ts'
@@ -73,7 +73,7 @@ export class Observer<Req> {
 
   async #withKey(exchange: Exchange<unknown, Req>, counts: NamedCounts, key: string): Promise<GuardAnswer> {
     const policy = this.#policy
-    const rule = policy.weakKeys ?? this.#engine.weakKeys
+    const rule = policy.weakKeys
     if (rule === 'refuse' ? weaknessOfSent(key) !== undefined : rule === 'report' && hasMissingValue(key)) {
       return this.#wouldRefuse(counts, 'IDEMPOTENCY_KEY_INVALID')
     }
@@ -121,7 +121,7 @@ export class Observer<Req> {
       try {
         const code = refusalOfResponse(policy, own, status, headers)
         if (code !== undefined) this.#wouldRefuse(counts, code)
-        const isStored = code === undefined && fateOf(status, policy) !== 'release'
+        const isStored = code === undefined && isStoredStatus(status, policy)
         own.running = false
         own.untilMs = isStored ? performance.now() + policy.transaction.retentionMs : 0
       } catch (error) {
@@ -164,7 +164,7 @@ function refusalOfResponse<Req>(
   headers: HeaderList,
 ): string | undefined {
   if (isLate(own.untilMs, headers)) return 'TOO_BUSY'
-  if (policy.passUnstorable || fateOf(status, policy) === 'release') return undefined
+  if (policy.passUnstorable || !isStoredStatus(status, policy)) return undefined
   const isTooLarge = Number(headerOf(headers, 'content-length')) > policy.responseBytesMax
   return isTooLarge || isEventStream(headers) ? 'RESPONSE_NOT_STORABLE' : undefined
 }

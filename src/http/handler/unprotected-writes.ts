@@ -9,6 +9,7 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import { mayHaveWritten } from '../../domain/operation/optional-store-methods.ts'
 import { workInTransaction } from '../../domain/transaction/current-work.ts'
 import type { Policy } from '../policy.ts'
+import { isRefusal } from '../response/commit-decision.ts'
 import { ROUTES_MAX } from '../routes/stored-names.ts'
 import type { AtomicContext } from './atomic-context.ts'
 import { reportBluebird } from './bluebird.ts'
@@ -21,6 +22,8 @@ const HOW_TO_JOIN =
 const SECOND_POOL =
   'used a second pool of the same database, whose writes are not part of its transaction: ' +
   'make one guardedPool(new pg.Pool(...)) and pass it to postgres() and to your services'
+
+const COUNTED = [401, 403, 429]
 
 /** By the policy of a guard: the routes that have written in their transaction. */
 const writers = /* @__PURE__ */ new WeakMap<object, Set<string>>()
@@ -85,6 +88,17 @@ function named(write: string | undefined): string {
   return write === undefined ? '' : ` (${write})`
 }
 
+/** No default is right for both a count of wrong passwords and the rows of a refused sign-up, so the application has to know. */
+export function reportLostCount<Tx>(engine: Engine<Tx>, route: string, tx: Tx, status: number): void {
+  if (!COUNTED.includes(status) || !mayHaveWritten(engine.store, tx)) return
+  engine.reporter.report(
+    'refusal-rolled-back',
+    `${route} answered ${status} after a write, which was rolled back. If it counts wrong passwords or requests, nothing is counted: ` +
+      "leave the route unguarded, or let commitOn return 'unstored' for this status",
+    route,
+  )
+}
+
 /**
  * Called after an answer that rolls back. Branches of the handler that wait only for the database finish inside the transaction,
  * because afterwards their writes would fail.
@@ -92,8 +106,7 @@ function named(write: string | undefined): string {
 export async function awaitLateWrites(status: number): Promise<void> {
   const work = workInTransaction()
   if (work === undefined) return
-  // Clients retry a 5xx and a 408, and timeout middleware sends one of them while the handler still runs.
-  work.allowsLateReads = status < 500 && status !== 408
+  work.allowsLateReads = isRefusal(status)
   await work.untilIdle?.()
   // Everything is rolled back, so the answer need not wait for a transaction that the handler has left open.
   work.beforeEnd = undefined

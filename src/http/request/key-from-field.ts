@@ -15,6 +15,7 @@ export type FieldKey = ParsedKey & { readonly entries: readonly FormEntry[] | un
 
 /** The characters of a quoted header. */
 const ASCII = /^[ -~]+$/
+const INTEGER = /^-?\d+$/
 /** Applications put the key of a form into their pages again. */
 const MARKUP = /["'<>&]/
 
@@ -25,7 +26,11 @@ export function fieldKey<Req>(
   body: RequestBody,
 ): FieldKey {
   const entries = formEntries(headers, body)
-  if (entries === undefined) return { ...keyOf(memberOf(hookBody(policy, { headers }, body).json(), field)), entries }
+  if (entries === undefined) {
+    const read = (parse?: typeof withDigits) => memberOf(hookBody(policy, { headers }, body, parse).json(), field)
+    const value = read()
+    return { ...keyOf(isRounded(value) ? read(withDigits) : value), entries }
+  }
   const [entry, another] = entries.filter(({ name }) => name === field)
   if (another !== undefined) return { error: 'multiple', entries }
   if (policy.form !== undefined && entry?.kind === 'text' && MARKUP.test(entry.value))
@@ -44,10 +49,21 @@ function own(value: unknown, name: string): unknown {
     : undefined
 }
 
-/** A number above 2^53 may have been rounded to the key of another request. */
+/** Such a number may stand for the key of another request. */
+function isRounded(value: unknown): boolean {
+  return typeof value === 'number' && !Number.isSafeInteger(value)
+}
+
+/** Gives each long integer as its text. It is several times slower than the plain parser. */
+function withDigits(text: string): unknown {
+  return JSON.parse(text, (_name, value: unknown, { source = '' }: { source?: string } = {}) =>
+    isRounded(value) && INTEGER.test(source) ? source : value,
+  )
+}
+
 function keyOf(value: unknown): ParsedKey {
   if (value === undefined || value === null || value === '') return { error: 'missing' }
-  const key = typeof value === 'number' && Number.isSafeInteger(value) ? String(value) : value
+  const key = typeof value === 'bigint' || Number.isSafeInteger(value) ? String(value as number) : value
   if (typeof key !== 'string' || !ASCII.test(key)) return { error: 'malformed' }
   return key.length > KEY_LENGTH_MAX ? { error: 'too_long' } : { key }
 }

@@ -7,7 +7,7 @@
 import { isUtf8 } from 'node:buffer'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { type ScopeInput, scopeParts } from '../../domain/operation/identity.ts'
-import { hasMissingValue, missingInScope } from '../../domain/operation/missing-value.ts'
+import { isScopeMissing, missingInScope } from '../../domain/operation/missing-value.ts'
 import { withDerivedSecrets } from '../../encryption/derived-secrets.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { isFaultOfValue } from '../../fingerprint/canonical-value.ts'
@@ -65,7 +65,11 @@ export function isMissing(tenant: ScopeInput | null | undefined): boolean {
  *
  * @param mayGoOn - A missing value in a part is left to the caller, which may continue stored work.
  */
-export function tenantOf({ where }: Named, tenant: ScopeInput, mayGoOn = false): readonly string[] {
+export function tenantOf(
+  { where, weakKeys }: Pick<Policy<unknown>, 'where' | 'weakKeys'>,
+  tenant: ScopeInput,
+  mayGoOn = false,
+): readonly string[] {
   if (isMissing(tenant)) {
     throw new SetupError(
       `${where}: scope returned ${describe(tenant)}, so the request cannot be guarded. ` +
@@ -75,7 +79,7 @@ export function tenantOf({ where }: Named, tenant: ScopeInput, mayGoOn = false):
   }
   try {
     const parts = scopeParts(tenant)
-    if (!mayGoOn && parts.some(hasMissingValue)) throw missingInScope()
+    if (!mayGoOn && parts.some((part) => isScopeMissing(part, weakKeys))) throw missingInScope()
     return parts
   } catch (error) {
     throw asSetupError(where, error)

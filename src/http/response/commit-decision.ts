@@ -19,29 +19,45 @@ import { OnceError } from '../../shared/errors.ts'
 import { describe } from '../../shared/options.ts'
 import type { Policy } from '../policy.ts'
 import { type FormSender, storedCookies } from './form-cookies.ts'
+import { credentialsOf, type LateCaller } from './late-authentication.ts'
 import { headerOf, headOf, mayBeKept, type Produced, type UnstorableReason } from './response.ts'
 
 /**
  * The effect of a status on the operation:
  * - `commit`: the writes count, the answer is stored;
  * - `reject`: the writes are rolled back, the answer is stored by a second short transaction;
- * - `release`: the writes are rolled back and nothing is stored, so that the same key may be sent again.
+ * - `release`: the writes are rolled back and nothing is stored, so that the same key may be sent again;
+ * - `unstored`: the writes count, and nothing is stored.
  */
-export type Fate = 'commit' | 'reject' | 'release'
+export type Fate = 'commit' | 'reject' | 'release' | 'unstored'
 
 export function fateOf(status: number, policy: Partial<Pick<Policy<unknown>, 'storeIf' | 'commitOn'>>): Fate {
-  if (!isFinalStatus(status)) return 'release'
   if (status < 400) return 'commit'
-  if (policy.commitOn?.(status) === true) return 'commit'
+  if (!isRefusal(status)) return 'release'
+  const choice = policy.commitOn?.(status)
+  if (choice === 'unstored') return choice
+  if (!isFinalStatus(status)) return 'release'
+  if (choice === true) return 'commit'
   return policy.storeIf === undefined || policy.storeIf(status) ? 'reject' : 'release'
+}
+
+export function isStoredStatus(status: number, policy: Parameters<typeof fateOf>[1]): boolean {
+  const fate = fateOf(status, policy)
+  return fate === 'commit' || fate === 'reject'
+}
+
+/** Whether the handler has finished, and refuses the request. Timeout middleware sends a 408 or a 5xx while the handler still runs. */
+export function isRefusal(status: number): boolean {
+  return status >= 400 && status < 500 && status !== 408
 }
 
 /** The sender of the request, and the resource that its handler has named. */
 interface Named {
   readonly sender?: FormSender | undefined
   readonly resource?: string | undefined
-  /** No repeat may get the response (./late-authentication.ts). */
-  readonly isPrivate?: boolean
+  readonly late?: LateCaller | undefined
+  /** If the caller has already asked `fateOf`. */
+  readonly fate?: Fate
 }
 
 /**
@@ -53,15 +69,16 @@ export function endingOfResponse<Req>(
   produced: Produced,
   id: string,
   policy: Policy<Req>,
-  { sender, resource, isPrivate = false }: Named = {},
+  { sender, resource, late, fate = fateOf(headOf(produced).status, policy) }: Named = {},
 ): Ending | undefined {
   const { status, headers } = headOf(produced)
-  const fate = fateOf(status, policy)
-  if (fate === 'release') return undefined
+  if (fate === 'release' || fate === 'unstored') return undefined
   if (produced.kind === 'unstorable' && !policy.passUnstorable) {
     throw notStorable(produced.reason)
   }
-  const whole = produced.kind === 'whole' && policy.keepResponse && !isPrivate ? produced.response : undefined
+  const credentials = late === 'in-scope' ? credentialsOf(id, sender) : undefined
+  const mayReplay = late === undefined || credentials !== undefined
+  const whole = produced.kind === 'whole' && policy.keepResponse && mayReplay ? produced.response : undefined
   // The writes of a rejected transaction are rolled back, so its resource does not exist.
   const named = fate === 'commit' || policy.run !== undefined ? resource : undefined
   const reference =
@@ -72,9 +89,15 @@ export function endingOfResponse<Req>(
   const meta: ResponseMeta = {
     http: META_VERSION,
     status,
-    body: produced.kind === 'unstorable' ? produced.reason : whole === undefined ? 'not-kept' : 'kept',
+    body:
+      produced.kind === 'unstorable'
+        ? produced.reason
+        : whole === undefined || late !== undefined
+          ? 'not-kept'
+          : 'kept',
     ...(reference !== undefined && reference.length <= REFERENCE_LENGTH_MAX ? { reference } : {}),
-    ...(policy.authorizeReplay === undefined && !isPrivate ? {} : { restricted: true }),
+    ...(policy.authorizeReplay === undefined && late === undefined ? {} : { restricted: true }),
+    ...(credentials === undefined ? {} : { credentials }),
   }
   const cookies = policy.form === undefined || sender === undefined ? undefined : storedCookies(headers, id, sender)
   const isNamed = (name: string) => policy.keepHeaders.has(name) && mayBeKept(name)
@@ -129,5 +152,6 @@ export function metaOf(outcome: unknown): ResponseMeta | undefined {
     ...(reference === undefined ? {} : { reference }),
     ...('eventType' in outcome ? { eventType: String(outcome.eventType) } : {}),
     ...('restricted' in outcome ? { restricted: true } : {}),
+    ...('credentials' in outcome ? { credentials: String(outcome.credentials) } : {}),
   }
 }

@@ -24,7 +24,7 @@ import type { Policy } from '../policy.ts'
 import { metaOf } from './commit-decision.ts'
 import { readableFor } from './content-encoding.ts'
 import { type FormSender, withCookies } from './form-cookies.ts'
-import { signOf } from './late-authentication.ts'
+import { credentialsOf, signOf } from './late-authentication.ts'
 import { plainProblem, problemOf } from './problem.ts'
 import { type HeaderList, RECORDED, type WholeResponse } from './response.ts'
 import { retentionOfRecord } from './retention-header.ts'
@@ -91,7 +91,7 @@ export function responseMetaOf(record: OperationRecord): ResponseMeta | undefine
   return record.outcomeVersion >= ENCRYPTED ? undefined : metaOf(decodeOutcome(record))
 }
 
-/** @param sender - Opens the cookies of a form's response. */
+/** @param sender - Opens the cookies of a form's response, and a response that is bound to its credentials. */
 export async function storedAnswer<Req>(
   policy: StoredAnswerRules<Req>,
   request: Req,
@@ -102,7 +102,8 @@ export async function storedAnswer<Req>(
   const stored = responseMetaOf(record)
   // Without `authorizeReplay`, neither the reference nor `reconstruct` may stand in for a response that was held back.
   const isPrivate = stored?.restricted === true && stored.body !== 'kept' && policy.authorizeReplay === undefined
-  if (isPrivate || policy.isWithheld === true) return { kind: 'unavailable', reference: undefined }
+  const isSameCaller = stored?.credentials !== undefined && stored.credentials === credentialsOf(record.id, sender)
+  if ((isPrivate || policy.isWithheld === true) && !isSameCaller) return { kind: 'unavailable', reference: undefined }
   if (stored === undefined)
     return { kind: isLockedHere(record, policy) ? 'locked' : 'unavailable', reference: undefined }
   const meta = replayMeta(record, stored)

@@ -136,6 +136,12 @@ export interface WebhookProvider<Payload = unknown> {
    */
   retriesOf?(post: WebhookPost): { readonly deliveries: number; readonly forMs: number } | undefined
   /**
+   * Whether a person has sent the post and sees its failure. That person sends it again under another id.
+   *
+   * @internal
+   */
+  isFromPerson?(post: WebhookPost): boolean
+  /**
    * Whether the handler of `issues` also gets `issues.opened`.
    *
    * @internal

@@ -10,7 +10,10 @@ test('the text of a missing value is found, and names that only resemble it pass
   const missing = [
     'undefined',
     'user_undefined',
-    'userundefined',
+    'user-undefined',
+    'user.undefined',
+    'ann@undefined',
+    'undefined/orders',
     'undefined-7',
     '[object Promise]',
     'a:[object Object]:b',
@@ -23,6 +26,9 @@ test('the text of a missing value is found, and names that only resemble it pass
     'annull',
     'Nancy',
     'undefinedness',
+    'undefined.jpg',
+    'ann@undefined.io',
+    'lodash.isundefined',
     'undefined2',
     'V1StGXR8_Z5jdHi6B-NaN',
   ]
@@ -75,19 +81,35 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
   })
 })
 
-test("weakKeys: 'allow' admits such a key and no such scope, and a key with a record replays but starts no further run", async () => {
+test("weakKeys: 'allow' admits such a key and no scope with undefined, and a key with a record replays but starts no further run", async () => {
   const store = memory()
   const [allowing, once] = [createOnce({ store, weakKeys: 'allow' }), createOnce({ store })]
   const order = { scope: 'user:7', key: 'cart:undefined', payload: null }
   await allowing.transaction(order, () => 'first')
   expect(await once.transaction(order, () => 'second')).toMatchObject({ value: 'first' })
-  await expect(allowing.transaction({ ...order, scope: 'user:null' }, () => null)).rejects.toThrow(TypeError)
+  await expect(allowing.transaction({ ...order, scope: 'user:undefined' }, () => null)).rejects.toThrow(TypeError)
+  expect(await allowing.transaction({ ...order, scope: 'dev-null' }, () => 'own')).toMatchObject({ value: 'own' })
 
   const job = { ...order, scope: 'jobs' }
   await plain(allowing, () => null).start(job)
   const kind = plain(once, () => null)
   expect(await kind.start(job)).toBe('exists')
   await expect(kind.start(job, { whenExists: 'latest' })).rejects.toMatchObject({ code: 'IDEMPOTENCY_KEY_INVALID' })
+})
+
+test("a kind's weakKeys comes before that of createOnce", async () => {
+  const define = (shared: 'allow' | 'report', weakKeys: 'allow' | 'refuse') =>
+    createOnce({ store: memory(), quiet: true, weakKeys: shared }).define('invite', {
+      key: ({ key }: Named) => key,
+      scope: ({ scope }: Named) => scope,
+      weakKeys,
+      handler: () => null,
+    })
+  const allowing = define('report', 'allow')
+  expect(await allowing.add({ scope: 'dev-null', key: 'file:undefined' })).toBe('started')
+  expect(await allowing.run(allowing.job({ scope: 'team-NaN', key: 'cart:7' }))).toMatchObject({ state: 'succeeded' })
+  await expect(allowing.add({ scope: 'user:undefined', key: 'cart:7' })).rejects.toThrow('missing value')
+  await expect(define('allow', 'refuse').add({ scope: 'user:7', key: '2027-01-09' })).rejects.toThrow('a date')
 })
 
 test('the name of a kind is no missing value, and hides none', async () => {

@@ -110,16 +110,20 @@ test('once.work parks an event without a scope if two routes may have got it', a
   expect([ran, await once.admin.unfinished()]).toMatchObject([[], [{ state: 'parked' }]])
 })
 
-test("Slack's commands are retried at once, and its events after its own retries", async () => {
+test("a failed command of Slack waits for a person, and a failed event is retried after Slack's own retries", async () => {
   const { once, ran, failsFirst, retry } = app()
   const from = slack({ secrets })
   const route = webhook(once, { from }, { '/deploy': failsFirst('command'), message: failsFirst('event') })
-  await send(route, from.sign('command=%2Fdeploy&trigger_id=t'))
+  expect(await send(route, from.sign('command=%2Fdeploy&trigger_id=t'))).toBe(500)
   await send(route, from.sign({ event_id: 'e', event: { type: 'message' } }))
   await retry()
-  expect(ran).toEqual(['command'])
+  expect(ran).toEqual([])
   await passTime(once, 6 * 60_000)
-  expect(ran).toEqual(['command', 'event'])
+  const waiting = await once.admin.unfinished()
+  expect([ran, waiting]).toMatchObject([['event'], [{ state: 'parked' }]])
+  await once.admin.redrive({ id: String(waiting[0]?.id) }, { actor: 'ops', reason: 'not repeated' })
+  await passTime(once, 1_000)
+  expect(ran).toEqual(['event', 'command'])
 })
 
 test('an event of a batch is acknowledged at its eighth failure, and retried without a person', async () => {

@@ -5,7 +5,7 @@
  */
 
 import { type WorkInTransaction, workInTransaction } from '../../../../domain/transaction/current-work.ts'
-import { isLateBranch, lateWrite } from '../../../../domain/transaction/late-writes.ts'
+import { isLateBranch, lateWrite, mayWriteAgain } from '../../../../domain/transaction/late-writes.ts'
 import { nextTurn } from '../../../../shared/fake-timer-safe-waits.ts'
 import type { CallOptions } from '../driver-types.ts'
 import { BUILDERS, type Call, type Method, withSession } from './bound-collection.ts'
@@ -99,7 +99,7 @@ function build(joined: Joined, call: Call, fail: (error: unknown) => never): unk
 /** A write may commit by itself only after the commit of its work. */
 async function awaitEnd({ work, handle }: Joined, call: Call): Promise<void> {
   await handle.ended()
-  if (!isWrite(call)) return
+  if (!isWrite(call) || mayWriteAgain(work)) return
   if (!handle.isCommitted || isLateBranch(work)) throw lateWrite(work, nameOf(call))
   work.reportLateWrite?.(nameOf(call))
 }

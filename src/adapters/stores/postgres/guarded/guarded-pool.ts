@@ -30,7 +30,7 @@ const INSIDE = Symbol.for(`${RELEASE} guarded pool`)
  *
  * @remarks
  * A write through the unwrapped pool fails with NOT_A_TRANSACTION until the handler has responded. So does a write through a client
- * that middleware has taken before the guard. If a statement's text does not show whether it writes, as in `select place_order()`,
+ * that middleware has taken before the guard. The work then fails, even if it catches the error. If a statement's text does not show whether it writes, as in `select place_order()`,
  * it runs in a transaction that is rolled back if it has changed a table. That costs three more round trips. A cursor or stream is
  * judged only by its text. For this check the pool's `connect` and `query` are wrapped, unless a mock or a wrapper has replaced
  * them.
@@ -38,7 +38,7 @@ const INSIDE = Symbol.for(`${RELEASE} guarded pool`)
  * A session store that is mounted before the guard can use either pool. If the handler itself saves the session, as `req.login` of
  * Passport does, the store needs the guarded pool. The session then commits or rolls back with the request, as it does on Fastify
  * and if the store is mounted after the guard. On Express the middleware saves the session after the commit, and not at all after
- * the 5xx of a request with a key. It is saved after a 4xx, and on Koa also after a thrown error.
+ * the 5xx of a request with a key. It is saved after a 4xx.
  *
  * The guard holds an error response until the handler stops sending queries, up to `timeoutMs`, and rolls those queries back. If no
  * code catches the error of a later query, it becomes the warning `call-not-awaited`, and the process continues. For that, the first

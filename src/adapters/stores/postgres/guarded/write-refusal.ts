@@ -64,7 +64,9 @@ export function refuseWrites<C extends PgClient>(client: C, refusal: Refusal): C
     if (isStream || (effect === 'read' && last === undefined)) return send(...args.map(inOwnContext))
     if (refused === undefined || effect === 'read') return answered(args, (own) => inTurn(() => send(...own)))
     const begins = !begun.has(client)
-    return answered(args, (own) => inTurn(() => unlessItWrites(send, own, begins, () => refused(text))))
+    // A work that has not awaited the statement may commit meanwhile, and a refusal would then lose the write unnoticed.
+    const refusedNow = () => refusal(text)?.(text)
+    return answered(args, (own) => inTurn(() => unlessItWrites(send, own, begins, refusedNow)))
   }
   const released = (...args: unknown[]): void => {
     const again = () => released()
@@ -82,21 +84,21 @@ async function unlessItWrites(
   send: Send,
   args: readonly unknown[],
   begins: boolean,
-  refused: () => Error,
+  refused: () => Error | undefined,
 ): Promise<PgResult> {
   if (begins) await send({ text: 'begin' })
   let result: PgResult
-  let hasWritten: boolean
+  let refusal: Error | undefined
   try {
     result = await send(...args)
-    hasWritten = (await send(statements('').hasWritten())).rows.length > 0
+    if ((await send(statements('').hasWritten())).rows.length > 0) refusal = refused()
   } catch (error) {
     if (begins) await send({ text: 'rollback' }).catch(() => {})
-    throw begins && NEEDS_NO_TRANSACTION.includes(sqlState(error)) ? refused() : error
+    throw begins && NEEDS_NO_TRANSACTION.includes(sqlState(error)) ? (refused() ?? error) : error
   }
-  if (begins) await send({ text: hasWritten ? 'rollback' : 'commit' })
+  if (begins) await send({ text: refusal === undefined ? 'commit' : 'rollback' })
   // The application may go on, and its next statement must not commit by itself.
-  else if (hasWritten) await send({ text: 'rollback and chain' })
-  if (hasWritten) throw refused()
+  else if (refusal !== undefined) await send({ text: 'rollback and chain' })
+  if (refusal !== undefined) throw refusal
   return result
 }

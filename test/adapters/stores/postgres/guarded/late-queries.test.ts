@@ -6,8 +6,9 @@ import express from 'express'
 import session from 'express-session'
 import pg from 'pg'
 import Cursor from 'pg-cursor'
-import { afterAll, beforeEach, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { idempotency } from '../../../../../src/adapters/frameworks/express/index.ts'
+import { idempotency as onFetch } from '../../../../../src/adapters/frameworks/fetch/index.ts'
 import { createLedger } from '../../../../../src/adapters/ledger/index.ts'
 import { guardedPool, outside, postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
 import { createOnce, rejected } from '../../../../../src/index.ts'
@@ -109,7 +110,7 @@ test('of a lost attempt, its successor and a duplicate, only the committed one w
     await (branches.length === 1 ? loseConnection() : insert('order'))
   }
   await once.transaction(same, work)
-  await createOnce({ store: postgres(pool) }).transaction(same, work)
+  await createOnce({ store: postgres(pool) }).transaction(same, work, { optimistic: true })
   expect([await resume(), await written()]).toEqual([
     [REFUSED, 'sent', REFUSED],
     ['late', 'order'],
@@ -205,6 +206,65 @@ test.each<[string, number, () => Promise<unknown>, object?]>([
   signals.emit('answer')
   await new Promise(setImmediate)
   expect([await resume(), await written()]).toEqual([Array(2).fill(expect.stringContaining('NOT_A_TRANSACTION')), []])
+})
+
+function passSeconds(seconds: number): void {
+  const now = performance.now.bind(performance)
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() + seconds * 1_000)
+  onTestFinished(() => clock.mockRestore())
+}
+
+test.for([{ key: randomUUID() }, {}])(
+  'a timer that a 400 has left behind writes again after five seconds: %o',
+  async (keyed) => {
+    const { post, warnings } = await route((_req, res) => {
+      leave(() => insert('early'))
+      branches.push(event(signals, 'tick').then(() => insert('tick').then(() => 'sent', String)))
+      res.status(400).end()
+    })
+    await post(keyed)
+    signals.emit('resume')
+    await branches[0]
+    passSeconds(6)
+    signals.emit('tick')
+    expect([await resume(), await written()]).toEqual([[REFUSED, 'sent'], ['tick']])
+    expect(warnings).not.toContain('timer-refused')
+  },
+)
+
+test.for([401, 408, 500])(
+  'after a %i, which a retry runs again, a timer stays refused and is reported',
+  async (status) => {
+    const { post, warnings } = await route((_req, res) => {
+      leave()
+      res.status(status).end()
+    })
+    await post()
+    passSeconds(6)
+    expect([await resume(), await written()]).toEqual([[REFUSED], []])
+    expect(warnings).toContain('timer-refused')
+  },
+)
+
+test.for(['atomic', 'run'] as const)('the report of a refused timer names the route in the mode %s', async (mode) => {
+  const messages: string[] = []
+  const note = (_: unknown, message: string) => void messages.push(message)
+  const own = createOnce({ store: postgres(pool), logger: { info: note, warn: note, error: note } })
+  const work = () => {
+    leave()
+    throw failed
+  }
+  const guarded = onFetch(own, { scope: () => 'acme', operation: 'POST /carts', mode }, (_, context) =>
+    mode === 'atomic' ? work() : context.op.transaction('write', work),
+  )
+  const request = new Request('http://127.0.0.1/carts', {
+    method: 'POST',
+    headers: { 'idempotency-key': randomUUID() },
+  })
+  await guarded(request).catch(ignore)
+  passSeconds(6)
+  await resume()
+  expect(messages).toContainEqual(expect.stringContaining('POST /carts has failed and left code behind'))
 })
 
 test('the handler of a duplicate request cannot write after its answer', async () => {

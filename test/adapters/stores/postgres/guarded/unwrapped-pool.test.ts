@@ -7,7 +7,7 @@ import express from 'express'
 import fastify from 'fastify'
 import pg from 'pg'
 import { afterAll, beforeEach, expect, onTestFinished, test } from 'vitest'
-import { idempotency } from '../../../../../src/adapters/frameworks/express/index.ts'
+import { idempotency, onceOf } from '../../../../../src/adapters/frameworks/express/index.ts'
 import { idempotency as hooksOf } from '../../../../../src/adapters/frameworks/fastify/index.ts'
 import { guardedPool, outside, postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../../../../src/index.ts'
@@ -38,6 +38,13 @@ const insert = (name: string) => pool.query('insert into written values ($1)', [
 const written = async () => (await pool.query('select name from written order by 1')).rows.map(({ name }) => name)
 const inWork = (work: () => Promise<unknown>) =>
   once.transaction({ scope: 'shop', key: randomUUID(), payload: null }, () => work().then(() => null))
+
+/** The work catches the refusals, and still cannot commit. */
+async function inRefusedWork(work: () => Promise<unknown>): Promise<void> {
+  let running: Promise<unknown> | undefined
+  await expect(inWork(() => (running = work()))).rejects.toThrow(REFUSED)
+  await running
+}
 
 async function withClient<T>(use: (client: pg.PoolClient) => Promise<T>): Promise<T> {
   const client = await pool.connect()
@@ -83,7 +90,7 @@ test.for([
   `explain analyze ${INSERT}`,
   'select 1 as n into copied',
 ])('a write is refused, however it is sent: %s', async (text) => {
-  await inWork(async () => {
+  await inRefusedWork(async () => {
     for (const [way, query] of Object.entries(WAYS)) await expect(query(text), way).rejects.toThrow(REFUSED)
   })
   expect(await written()).toEqual([])
@@ -104,7 +111,7 @@ test.for([
 })
 
 test('a procedure that commits, a query object and a transaction of Drizzle are refused', async () => {
-  await inWork(async () => {
+  await inRefusedWork(async () => {
     await expect(pool.query('call place_alone()')).rejects.toThrow(REFUSED)
     await expect(withClient(async (client) => client.query(new pg.Query(INSERT)))).rejects.toThrow(REFUSED)
     await expect(
@@ -117,7 +124,7 @@ test('a procedure that commits, a query object and a transaction of Drizzle are 
 })
 
 test('statements that are sent together on one client keep their own results, and leave no transaction open', async () => {
-  await inWork(() =>
+  await inRefusedWork(() =>
     withClient(async (client) => {
       const texts = ['select price()', 'select place()', 'select abs(1 / 0)', 'select 1']
       const ends = await Promise.allSettled(texts.map((text) => client.query(text)))
@@ -131,7 +138,7 @@ test('statements that are sent together on one client keep their own results, an
 test.for(['begin', 'begin; select 1; commit', `begin; ${INSERT}; commit`])(
   'a client refuses one function that writes after another, also after %s',
   async (first) => {
-    await inWork(() =>
+    await inRefusedWork(() =>
       withClient(async (client) => {
         await client.query(first).catch(() => {})
         for (const _ of [1, 2]) await expect(client.query('select place()')).rejects.toThrow(REFUSED)
@@ -142,17 +149,45 @@ test.for(['begin', 'begin; select 1; commit', `begin; ${INSERT}; commit`])(
   },
 )
 
-test('a refused write that no code awaits gives a warning, and the process lives', async () => {
+test('a refused write that no code awaits fails its work, and the process lives', async () => {
   const program = `import pg from 'pg'
     import { createOnce } from 'effectively-once'
     import { postgres } from 'effectively-once/postgres'
     const pool = new pg.Pool({ connectionString: ${JSON.stringify(database.url)} })
-    const once = createOnce({ store: postgres(pool), onEvent: ({ code }) => console.log(code) })
+    const once = createOnce({ store: postgres(pool), quiet: true })
     const log = async () => void (await pool.query(${JSON.stringify(INSERT)}))
-    await once.transaction({ scope: 'shop', key: crypto.randomUUID(), payload: null }, () => void log())
+    await once.transaction({ scope: 'shop', key: crypto.randomUUID(), payload: null }, () => void log()).catch(({ code }) => console.log(code))
     await pool.end()`
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program])
-  expect(stdout).toContain('call-not-awaited')
+  expect(stdout).toBe('NOT_A_TRANSACTION\n')
+})
+
+test('a function that no code awaits writes if its work has committed before the server answers', async () => {
+  const holder = await pool.connect()
+  onTestFinished(() => holder.release())
+  await holder.query('begin; lock written')
+  let placed: Promise<unknown> | undefined
+  await inWork(async () => {
+    const client = await pool.connect()
+    placed = client.query('select place()').finally(() => client.release())
+  })
+  await holder.query('commit')
+  await placed
+  expect(await written()).toEqual(['function'])
+})
+
+test.for([201, 400])('a route that catches the refusal and answers %i gets 500, and stores nothing', async (status) => {
+  let runs = 0
+  const app = express().post('/orders', idempotency(once, { scope: () => 'shop' }), async (req, res) => {
+    await onceOf(once, req).tx.query(INSERT)
+    if (++runs === 1) await insert('points').catch(() => {})
+    res.status(runs === 1 ? status : 201).end()
+  })
+  const served = await listen(http.createServer(app))
+  onTestFinished(() => served.close())
+  const request = { path: '/orders', body: '{}', key: randomUUID() }
+  expect([(await send(served.port, request)).status, await written()]).toEqual([500, []])
+  expect([(await send(served.port, request)).status, await written()]).toEqual([201, ['order']])
 })
 
 test('writes run in outside() and after the end, also on a client of the work', async () => {
@@ -180,7 +215,7 @@ test.for([
   async ([, from]) => {
     const client = await from.connect()
     onTestFinished(() => client.release())
-    await inWork(async () => {
+    await inRefusedWork(async () => {
       expect((await client.query('select price()')).rows).toEqual([{ price: 1 }])
       await expect(client.query(INSERT)).rejects.toThrow(REFUSED)
       await client.query('begin')
