@@ -42,11 +42,12 @@ const OF_SERVERS = [
   'tools/conformance/rabbitmq.',
 ]
 
-/** These files use Hono, NestJS, pg-boss or Graphile Worker. */
+/** These files use Hono, Koa, NestJS, pg-boss or Graphile Worker. */
 const OF_HOSTS = [
   ...below('adapters/frameworks', 'hono.', 'nestjs', 'plugins/'),
   ...below('adapters/runners', 'graphile-worker.', 'pg-boss'),
   ...below('http', 'fetch/hono-node-response.', 'routes/', 'webhook/advice.', 'webhook/frameworks.'),
+  ...below('http', 'flows/scenarios.test.', 'late-authentication.', 'reports/set-up-warnings.'),
 ]
 
 /** These files start processes: the command, crashes, a standby. They need no other server than PostgreSQL. */

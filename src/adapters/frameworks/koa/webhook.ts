@@ -5,6 +5,7 @@
  */
 
 import type { IncomingMessage } from 'node:http'
+import type { Http2ServerRequest } from 'node:http2'
 import { groupedHeaders } from '../../../http/response/response.ts'
 import type { WebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
 import { HOST_FIX, nodeExchange } from '../../../http/webhook/request-adapters.ts'
@@ -14,7 +15,7 @@ import type { LiveOnce } from '../../../once/once-type.ts'
 const PARSER_FIX = `Move app.use of the router with this route above app.use(bodyParser()). ${HOST_FIX}`
 
 type Handler = (context: {
-  readonly req: IncomingMessage
+  readonly req: IncomingMessage | Http2ServerRequest
   readonly request: object
   status: number
   body: unknown
@@ -37,7 +38,8 @@ export function webhook<Tx, Payload, Type extends string>(
 ): WebhookEndpoint<Handler, Tx> {
   const route = new WebhookRoute(once, options, handlers)
   return route.endpoint<Handler>(async (context) => {
-    const { status, headers, body } = await route.answer(nodeExchange(context.req, context.request, PARSER_FIX))
+    const exchange = nodeExchange(context.req as IncomingMessage, context.request, PARSER_FIX)
+    const { status, headers, body } = await route.answer(exchange)
     context.body = body.byteLength === 0 ? '' : Buffer.from(body)
     context.status = status
     for (const [name, value] of groupedHeaders(headers)) context.set(name, value)

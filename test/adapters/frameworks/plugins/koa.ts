@@ -5,12 +5,24 @@ import Router, { type RouterContext } from '@koa/router'
 import Koa from 'koa'
 import compress from 'koa-compress'
 import session from 'koa-session'
-import { idempotency } from '../../../../src/adapters/frameworks/koa/index.ts'
+import { idempotency, type operationStatus, type webhook } from '../../../../src/adapters/frameworks/koa/index.ts'
 import { ORIGIN, SECRET, type Shop, saveStream } from './shop.ts'
+
+declare module 'koa' {
+  /** koa-session has no types for its member. */
+  interface DefaultContext {
+    // biome-ignore lint/suspicious/noExplicitAny: each test keeps other values in its session
+    session: any
+  }
+}
 
 interface State {
   user: string
 }
+
+/** Compiles only if the other two kinds of routes fit Koa's types too. */
+export const mount = (status: ReturnType<typeof operationStatus>, events: ReturnType<typeof webhook>) =>
+  new Router<State>().get('/operations/:ref', status).all('/events', events)
 
 export const onKoa: Shop = (once, save) => {
   const app = new Koa<State>({ keys: [SECRET] })

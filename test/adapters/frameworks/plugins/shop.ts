@@ -6,7 +6,8 @@
  * - `POST /shops/:shop/orders` takes `{ text }`, and `POST /uploads` a form with `file`.
  * - `POST /imports` reads its body by the events of the stream, as many small parsers do.
  */
-import type { IncomingMessage, RequestListener } from 'node:http'
+import type { RequestListener } from 'node:http'
+import type { Readable } from 'node:stream'
 import type pg from 'pg'
 import type { LiveOnce } from '../../../../src/index.ts'
 
@@ -26,7 +27,7 @@ type Listener = (...args: Parameters<RequestListener>) => unknown
 export type Shop = (once: LiveOnce<pg.PoolClient>, save: Save) => Listener | Promise<Listener>
 
 /** Calls `save` from the event `end`. */
-export function saveStream(request: IncomingMessage, save: Save): Promise<Saved> {
+export function saveStream(request: Readable, save: Save): Promise<Saved> {
   let text = ''
   request.on('data', (chunk) => {
     text += chunk
