@@ -6,8 +6,8 @@ export const OLDEST: Packages = {
   '@electric-sql/pglite': '0.6.0',
   '@mikro-orm/core': '6.6.0',
   '@mikro-orm/postgresql': '6.6.0',
-  '@prisma/adapter-pg': '7.10.0',
-  '@prisma/client': '7.10.0',
+  '@prisma/adapter-pg': '6.19.3',
+  '@prisma/client': '6.19.3',
   'drizzle-orm': '0.45.0',
   knex: '2.5.1',
   // Early releases of 0.28 do not record the end of a transaction, so `once.in` cannot refuse every late call.
@@ -34,6 +34,7 @@ export const PREVIOUS: Packages = {
   '@nestjs/testing': '11.2.10',
   'graphile-worker': '0.17.3',
   hono: '4.13.19',
+  koa: '3.3.1',
   'pg-boss': '10.4.2',
   // The peers of NestJS, which does not find the project's copies from the cache.
   amqplib: '2.4.6',

@@ -44,6 +44,7 @@ test.for([
   ["MongoDB's driver", 'mongodb'],
   ['Mongoose', 'mongoose'],
   ['Hono', 'hono'],
+  ['Koa', 'koa'],
   ['NestJS', '@nestjs/core'],
   ['pg-boss', 'pg-boss'],
   ['Graphile Worker', 'graphile-worker'],

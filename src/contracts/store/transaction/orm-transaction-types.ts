@@ -6,7 +6,7 @@
 
 /** An open transaction of Prisma, TypeORM, Sequelize, Knex, Kysely, Drizzle, MikroORM or postgres.js, for the PostgreSQL store; or a session of MongoDB. */
 export type LibraryTransaction =
-  // Prisma 7, Prisma 8
+  // Prisma 6 and 7, Prisma 8
   | { readonly $queryRawUnsafe: unknown }
   | { readonly invalidated: boolean; readonly orm: unknown }
   // TypeORM: an entity manager, a query runner

@@ -17,7 +17,7 @@ import { isSequelize, joinSequelize } from './sequelize.ts'
 import { isDataSource, joinTypeOrm } from './typeorm.ts'
 
 /**
- * Makes Prisma 7, TypeORM, Sequelize, Knex or MikroORM work in the transaction of the guarded request, message or step. Call it
+ * Makes Prisma 6 or 7, TypeORM, Sequelize, Knex or MikroORM work in the transaction of the guarded request, message or step. Call it
  * once, where you create the library's object. Drizzle, Kysely and Prisma 8 do not need it: they take the guarded pool itself.
  *
  * @remarks
@@ -27,8 +27,9 @@ import { isDataSource, joinTypeOrm } from './typeorm.ts'
  * It relies on undocumented parts of the libraries. It refuses Sequelize before 6 and Knex before 0.20.11, which are built on
  * Bluebird.
  *
- * Prisma 7 batches the calls of concurrent requests, and this function keeps them apart. It also covers subclasses and clients from
- * `$extends`. Prisma does not end a pool that you pass, so end it yourself, or set its `allowExitOnIdle`.
+ * Prisma batches the calls of concurrent requests, and this function keeps them apart. It also covers subclasses and clients from
+ * `$extends`. Prisma does not end a pool that you pass, so end it yourself, or set its `allowExitOnIdle`. Prisma 6 needs
+ * `engineType = "client"` in its generator block: a client with the native engine is refused.
  *
  * With TypeORM, call it before or after `initialize()`. In a guarded request, TypeORM, Sequelize, Knex and MikroORM use the
  * request's connection, also for reads that would go to a replica:

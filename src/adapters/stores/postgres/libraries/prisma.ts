@@ -26,6 +26,8 @@ interface Adapter {
   externalPool: unknown
 }
 
+const NATIVE_ENGINES: ReadonlySet<unknown> = new Set(['LibraryEngine', 'BinaryEngine'])
+
 export function isPrisma(value: unknown): boolean {
   return hasMethod(value, '$queryRawUnsafe')
 }
@@ -33,7 +35,16 @@ export function isPrisma(value: unknown): boolean {
 export function joinPrisma(client: object, pool: PgPool, plain: PlainPool): void {
   const collector = memberOf(client, '_requestHandler', 'dataloader')
   if (!hasMethod(collector, 'request') || !hasMethod(collector, 'options', 'batchBy')) {
-    throw new TypeError('joinPool() does not know this version of Prisma; use Prisma 7, or once.in(tx) in $transaction')
+    throw new TypeError(
+      'joinPool() does not know this version of Prisma; use Prisma 6.19 or 7, or once.in(tx) in $transaction',
+    )
+  }
+  // Such an engine of Prisma 6 sends a query itself, or calls the adapter without the async context of the query's caller.
+  if (NATIVE_ENGINES.has(memberOf(client, '_engine', 'name'))) {
+    throw new TypeError(
+      "joinPool() cannot use the native engine of Prisma 6, whose writes would commit outside the request's transaction. " +
+        'Set engineType = "client" in the generator block, run prisma generate, and pass { adapter: new PrismaPg(pool) }',
+    )
   }
   const adapter = memberOf(client, '_engineConfig', 'adapter') as Adapter | undefined
   // If the pool comes from a second copy of pg, the adapter takes it for settings and would connect to the default host.

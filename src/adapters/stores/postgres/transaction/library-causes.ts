@@ -9,6 +9,8 @@ import { sqlState } from '../connection/classify.ts'
 
 /** Causes can form a circle. */
 const CAUSES_MAX = 8
+/** Prisma 6 keeps only the columns of a unique constraint. Its name is then known only if the server's messages are English. */
+const UNIQUE_VIOLATION = /^duplicate key value violates unique constraint "(.+)"$/
 
 /** `error` and the errors inside it, the outermost first. */
 export function* causesOf(error: unknown): Generator<object> {
@@ -30,9 +32,10 @@ export function serverErrorIn(error: unknown): object | undefined {
 function fromPrisma(described: object): Error | undefined {
   const code = memberOf(described, 'originalCode')
   if (typeof code !== 'string') return undefined
-  return Object.assign(new Error(String(memberOf(described, 'originalMessage'))), {
+  const message = String(memberOf(described, 'originalMessage'))
+  return Object.assign(new Error(message), {
     code,
     severity: memberOf(described, 'severity') ?? 'ERROR',
-    constraint: memberOf(described, 'constraint', 'index'),
+    constraint: memberOf(described, 'constraint', 'index') ?? UNIQUE_VIOLATION.exec(message)?.[1],
   })
 }

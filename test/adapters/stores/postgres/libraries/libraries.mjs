@@ -16,10 +16,12 @@ import {
 import { DataTypes, Sequelize } from 'sequelize'
 import { DataSource, EntitySchema } from 'typeorm'
 import { joinPool } from '../../../../../src/adapters/stores/postgres/index.ts'
-import { prismaClientOf } from './applications/prisma-client.mjs'
+import { isPrisma6, prismaClientOf } from './applications/prisma-client.mjs'
 import { openMikroOrm } from './mikro-orm.mjs'
 
 export const PrismaClient = prismaClientOf({ written: ['name String @id'] })
+
+export const NativePrismaClient = isPrisma6 ? prismaClientOf({ written: ['name String @id'] }, 'library') : undefined
 
 export const prismaOptions = (pool) => ({
   adapter: new PrismaPg(pool),
@@ -126,7 +128,8 @@ export const open = {
       db,
       insert: (name, on = db) => on.written.create({ data: { name } }),
       rows: (query, on = db) => on.$queryRawUnsafe(query),
-      transaction: (work, on = db) => on.$transaction(work),
+      // A transaction of Prisma 6 has no `$transaction`. In a work, a second one of the client is nested too.
+      transaction: (work, on = db) => (isPrisma6 ? db : on).$transaction(work),
       serializable: (work) => db.$transaction(work, { isolationLevel: 'Serializable' }),
       close: () => db.$disconnect(),
     }

@@ -34,6 +34,8 @@ interface Libraries {
   readonly open: Record<Name, (pool: pg.Pool, url: string, options?: object) => Promise<Library> | Library>
   readonly earlyKysely: (pool: pg.Pool, ...works: ((tx: Tx) => Promise<unknown>)[]) => Promise<void>
   readonly PrismaClient: new (options: object) => Prisma
+  /** Only Prisma 6 has a native engine. */
+  readonly NativePrismaClient: (new (options: object) => Prisma & { $connect(): Promise<void> }) | undefined
   readonly prismaOptions: (pool: object) => object
 }
 

@@ -1,4 +1,4 @@
-/** Prisma 7 sends calls of concurrent requests together. */
+/** Prisma 6 and 7 send calls of concurrent requests together. */
 import pg from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
 import { guardedPool, joinPool, postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
@@ -6,7 +6,7 @@ import { createOnce } from '../../../../../src/index.ts'
 import { libraries, type Prisma } from './library.ts'
 import { failed, newOperation, observer, once, pool, run, url, written } from './stage.ts'
 
-const { PrismaClient, prismaOptions } = libraries
+const { NativePrismaClient, PrismaClient, prismaOptions } = libraries
 const unjoined = (on: object = pool) => new PrismaClient(prismaOptions(on))
 
 class PrismaService extends PrismaClient {
@@ -60,6 +60,18 @@ export function prismaCases(): void {
     expect(() => joinPool(unjoined(observer), pool)).toThrow('new PrismaPg(pool)')
     expect(() => joinPool(unjoined({ connectionString: url }), pool)).toThrow('new PrismaPg(pool)')
     expect(() => joinPool({ $queryRawUnsafe() {} }, pool)).toThrow('version of Prisma')
+  })
+
+  test('with a native engine is refused by joinPool, and the error names the setting', async () => {
+    // Prisma 7 has no such engine, so there a client only gets its name.
+    const clients =
+      NativePrismaClient === undefined
+        ? [Object.assign(unjoined(), { _engine: { name: 'LibraryEngine' } })]
+        : [new NativePrismaClient(prismaOptions(pool)), new NativePrismaClient({})]
+    // The constructor begins to load the engine, which is not installed. Its rejection needs a handler.
+    const loading = Promise.allSettled(clients.map(async (client) => '$connect' in client && (await client.$connect())))
+    for (const client of clients) expect(() => joinPool(client, pool)).toThrow('engineType = "client"')
+    await loading
   })
 
   test('uses a pool that is not an instance of its own pg.Pool', async () => {

@@ -5,18 +5,24 @@
 import { createRequire } from 'node:module'
 
 const require = createRequire(import.meta.url)
-const { getPrismaClient } = require('@prisma/client/runtime/client')
-const COMPILER = '@prisma/client/runtime/query_compiler_fast_bg.postgresql'
+export const isPrisma6 = require('@prisma/client/package.json').version.startsWith('6.')
+const COMPILER = `@prisma/client/runtime/query_compiler${isPrisma6 ? '' : '_fast'}_bg.postgresql`
 
-/** @param models - For each model its scalar fields, as lines of a Prisma schema. */
-export function prismaClientOf(models) {
+/**
+ * @param models - For each model its scalar fields, as lines of a Prisma schema.
+ * @param engineType - The setting of the generator. Only Prisma 6 has `library`, and its engine is not installed.
+ */
+export function prismaClientOf(models, engineType = 'client') {
+  const { getPrismaClient } = require(`@prisma/client/runtime/${engineType}`)
   const entries = Object.entries(models)
   const blocks = entries.map(([name, lines]) => `model ${name} {\n${lines.join('\n')}\n}`)
   const described = entries.map(([name, lines]) => [name, { fields: lines.map(fieldOf), dbName: null }])
+  const url = isPrisma6 ? 'url = env("DATABASE_URL")\n' : ''
   return getPrismaClient({
+    ...(isPrisma6 && settingsOfPrisma6(engineType)),
     activeProvider: 'postgresql',
     previewFeatures: [],
-    inlineSchema: ['datasource db {\nprovider = "postgresql"\n}', ...blocks].join('\n'),
+    inlineSchema: [`datasource db {\nprovider = "postgresql"\n${url}}`, ...blocks].join('\n'),
     runtimeDataModel: { models: Object.fromEntries(described), enums: {}, types: {} },
     // An empty graph: Prisma then caches a plan for each set of values.
     parameterizationSchema: { strings: [], graph: 'AAAA' },
@@ -27,6 +33,16 @@ export function prismaClientOf(models) {
         new WebAssembly.Module(Buffer.from(require(`${COMPILER}.wasm-base64.js`).wasm, 'base64')),
     },
   })
+}
+
+function settingsOfPrisma6(engineType) {
+  return {
+    generator: { config: { engineType }, binaryTargets: [], previewFeatures: [] },
+    dirname: import.meta.dirname,
+    relativePath: '',
+    datasourceNames: ['db'],
+    inlineDatasources: { db: { url: { fromEnvVar: 'DATABASE_URL', value: null } } },
+  }
 }
 
 function fieldOf(line) {
