@@ -1,3 +1,4 @@
+// Install the releases of pg and @types/pg that Payload's adapter uses, or their types differ.
 import { guardedPool } from 'effectively-once/postgres'
 import pg from 'pg'
 import { postgresAdapter } from './stand-in.ts' // yours: '@payloadcms/db-postgres'

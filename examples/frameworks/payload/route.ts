@@ -1,4 +1,4 @@
-// In a Payload project this is app/(payload)/api/[...slug]/route.ts.
+// In a Payload project this is app/(payload)/api/[...slug]/route.ts. `next build` loads it, and so needs the database.
 import { createOnce } from 'effectively-once'
 import { idempotency } from 'effectively-once/fetch'
 import { postgres } from 'effectively-once/postgres'
