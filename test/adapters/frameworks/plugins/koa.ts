@@ -11,8 +11,7 @@ import { ORIGIN, SECRET, type Shop, saveStream } from './shop.ts'
 declare module 'koa' {
   /** koa-session has no types for its member. */
   interface DefaultContext {
-    // biome-ignore lint/suspicious/noExplicitAny: each test keeps other values in its session
-    session: any
+    session: { user?: string | undefined; last?: string | undefined; cart?: string }
   }
 }
 
@@ -20,9 +19,9 @@ interface State {
   user: string
 }
 
-/** Compiles only if the other two kinds of routes fit Koa's types too. */
-export const mount = (status: ReturnType<typeof operationStatus>, events: ReturnType<typeof webhook>) =>
-  new Router<State>().get('/operations/:ref', status).all('/events', events)
+// Compiles only if the status route and the webhook fit Koa's types too.
+void ((status: ReturnType<typeof operationStatus>, events: ReturnType<typeof webhook>) =>
+  new Router<State>().get('/operations/:ref', status).all('/events', events))
 
 export const onKoa: Shop = (once, save) => {
   const app = new Koa<State>({ keys: [SECRET] })
