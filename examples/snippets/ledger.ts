@@ -28,11 +28,10 @@ console.log(await ledger.balance('customer:7', 'EUR'))
 await ledger.post({ id: 'gift-8', movements: transfer('gifts', 'customer:8', 500n, 'EUR') })
 // #region hold
 const buy = (key: string) =>
-  once.transaction({ scope: 'wallet.buy', key, payload: { cents: 400 } }, async ({ tx }) => {
-    const books = ledger.in(tx)
-    await books.hold('customer:8')
-    if ((await books.balance('customer:8', 'EUR')) < 400n) return rejected({ code: 'NO_FUNDS' })
-    await books.post({
+  once.transaction({ scope: 'wallet.buy', key, payload: { cents: 400 } }, async () => {
+    await ledger.hold('customer:8')
+    if ((await ledger.balance('customer:8', 'EUR')) < 400n) return rejected({ code: 'NO_FUNDS' })
+    await ledger.post({
       id: `buy/${key}`,
       movements: transfer('customer:8', 'revenue', 400n, 'EUR'),
     })

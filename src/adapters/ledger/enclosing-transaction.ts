@@ -6,8 +6,10 @@
 
 import { type WorkInTransaction, workInTransaction } from '../../domain/transaction/current-work.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
+import { OnceError } from '../../shared/errors.ts'
 import type { PgClient } from '../stores/postgres/connection/driver-types.ts'
 import { joinedClient } from '../stores/postgres/guarded/client-for-nested-calls.ts'
+import { poolInside } from '../stores/postgres/guarded/guarded-pool.ts'
 import { knownPlainPool } from '../stores/postgres/guarded/plain-pool.ts'
 import { isUnwritable } from '../stores/postgres/operation/unwritable-transaction.ts'
 import { transactionBehind } from '../stores/postgres/transaction/user-handle.ts'
@@ -18,6 +20,20 @@ export function workOn(pool: LedgerConnection, isOpen = true): WorkInTransaction
   const work = workInTransaction()
   const ofWork = work?.open === isOpen ? transactionBehind(work.tx)?.pool : undefined
   return ofWork !== undefined && ofWork === knownPlainPool(pool) ? work : undefined
+}
+
+/** Whether `pool` is a guarded pool, and its next query joins the caller's work. */
+export function joinsByItself(pool: LedgerConnection): boolean {
+  const work = workInTransaction()
+  const inside = poolInside(pool)
+  return inside !== undefined && work?.open === true && transactionBehind(work.tx)?.pool === inside
+}
+
+/** The lock would end with its own statement, and protect nothing. */
+export function holdsNothing(): OnceError {
+  return new OnceError('NOT_A_TRANSACTION', 'ledger.hold was called outside a guarded transaction of its pool', {
+    hint: 'Call it in a guarded handler or in once.transaction. In a transaction of your own, use ledger.in(client).hold.',
+  })
 }
 
 /** Whether an open cursor, a role or a read-only mode keeps the ledger from the work's connection. */

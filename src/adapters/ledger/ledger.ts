@@ -20,7 +20,7 @@ import { toOnceError } from '../stores/postgres/connection/errors.ts'
 import { inReadCommitted, isSerializationFailure } from '../stores/postgres/connection/serialization-failure-retry.ts'
 import { owned } from '../stores/postgres/connection/type-parsers.ts'
 import { requireTransaction } from '../stores/postgres/transaction/transaction-check.ts'
-import { connectionOf, isKeptOut, keptOutError, workOn } from './enclosing-transaction.ts'
+import { connectionOf, holdsNothing, isKeptOut, joinsByItself, keptOutError, workOn } from './enclosing-transaction.ts'
 import {
   checkedCurrency,
   checkedMovements,
@@ -126,6 +126,16 @@ export function createLedger(pool: LedgerConnection, options: LedgerOptions = {}
     post: (entry) => write((ledger) => ledger.post(entry)),
     reverse: (id, reversal) => write((ledger) => ledger.reverse(id, reversal)),
     entry: (id) => read((ledger) => ledger.entry(id)),
+    async hold(...accounts) {
+      if (joinsByItself(pool)) return await own.hold(...accounts)
+      const work = workOn(pool)
+      if (work === undefined) throw holdsNothing()
+      await joinedOf(work).run(async (turn) => {
+        await turn
+        if (await staysOut(work)) throw keptOutError()
+        await ledgerOn(connectionOf(work), sql, () => turn).hold(...accounts)
+      })
+    },
     async balance(account, currency, asked = {}) {
       refuseUnknownOptions('balance', asked, ['asOf', 'signal'])
       signalOption('signal', asked.signal)

@@ -118,6 +118,12 @@ export interface Ledger {
   balances(account: string, options?: AsOf): Promise<ReadonlyMap<string, bigint>>
   /** The entry, or undefined. */
   entry(id: string): Promise<LedgerEntry | undefined>
+  /**
+   * Locks accounts until the guarded transaction of the same pool around the caller ends. See {@link LedgerInTransaction.hold}.
+   *
+   * @throws {OnceError} `NOT_A_TRANSACTION`: there is no such transaction.
+   */
+  hold(...accounts: readonly string[]): Promise<void>
   /** The ledger inside your transaction. `tx` is the client on which BEGIN has run. */
   in(tx: LedgerConnection): LedgerInTransaction
 }

@@ -4,7 +4,7 @@ import pg from 'pg'
 import Cursor from 'pg-cursor'
 import { afterAll, expect, test } from 'vitest'
 import { createLedger } from '../../../src/adapters/ledger/index.ts'
-import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import { guardedPool, postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce, outside, rejected } from '../../../src/index.ts'
 import { migratedDatabase } from '../../support/database.ts'
 
@@ -72,3 +72,25 @@ test.for(['set transaction read only', 'set local role pg_monitor'])('after "%s"
   await expect(posting).rejects.toThrow(/^The ledger cannot write/)
   expect(await ledger.balance('lea', 'EUR')).toBe(0n)
 })
+
+test.for([
+  ['plain', ledger],
+  ['guarded', createLedger(guardedPool(pool))],
+] as const)(
+  'on a %s pool, hold joins the work, so two of five purchases of 400 from 1000 succeed',
+  async ([name, books]) => {
+    await credit(name, 1_000n)
+    const buy = () =>
+      once.transaction(operation(), async () => {
+        await books.hold(name)
+        if ((await books.balance(name, 'EUR')) >= 400n) await credit(name, -400n)
+      })
+    await Promise.all(Array.from({ length: 5 }, buy))
+    expect(await books.balance(name, 'EUR')).toBe(200n)
+    const outsideWork = { code: 'NOT_A_TRANSACTION' }
+    await expect(books.hold(name)).rejects.toMatchObject(outsideWork)
+    await expect(once.transaction(operation(), () => outside(() => books.hold(name)))).rejects.toMatchObject(
+      outsideWork,
+    )
+  },
+)
