@@ -24,13 +24,28 @@ function placeOrder(key: string, order: Order) {
 }
 // #endregion
 
+// #region serialize
+const placeFirstOrder = (key: string, customer: string) =>
+  once.transaction(
+    { scope: 'orders.first', key, payload: { customer } },
+    async ({ tx }) => {
+      const { rowCount } = await tx.query('select from orders where customer = $1', [customer])
+      if (rowCount === 0) await tx.query('insert into orders (customer) values ($1)', [customer])
+    },
+    { serializeBy: `customer:${customer}` },
+  )
+// #endregion
+
 console.log(await placeOrder('k-1', { customer: 'ada', cents: 4200 }))
 console.log(await placeOrder('k-1', { customer: 'ada', cents: 4200 }))
 const refused = await placeOrder('k-2', { customer: 'ada', cents: 500_000 })
 console.log(refused.state, refused.rejection)
+await Promise.all([placeFirstOrder('tab-1', 'bob'), placeFirstOrder('tab-2', 'bob')])
+console.log((await pool.query("select from orders where customer = 'bob'")).rowCount)
 await pool.end()
 
 // Output:
 // { state: 'succeeded', value: { orderId: 1 }, replayed: false }
 // { state: 'succeeded', value: { orderId: 1 }, replayed: true }
 // rejected { code: 'CREDIT_LIMIT' }
+// 1

@@ -33,6 +33,7 @@ type Unset =
   | Off
   | 'keyFrom'
   | 'partition'
+  | 'serializeBy'
   | 'form'
   | 'weakKeys'
   | 'operation'
@@ -61,6 +62,7 @@ export const ROUTE_OPTIONS: OptionTable<RouteOptions<unknown>, Unset> = /* @__PU
   weakKeys: choice(['report', 'refuse', 'allow'], undefined),
   strictKeys: boolean(false),
   whenInProgress: choice(['reject', 'wait', 'accept'], 'reject'),
+  serializeBy: HOOK,
   waitMs: integer(1, 300_000, 10_000),
   statusPath: AS_GIVEN,
   mismatchStatus: { default: 422, check: mismatchStatus },

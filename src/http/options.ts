@@ -8,6 +8,7 @@ import type { Isolation } from '../contracts/store/operation/operation-store.ts'
 import type { LeaseOptions } from '../domain/job/options.ts'
 import type { ScopeInput } from '../domain/operation/identity.ts'
 import type { LateRepeatOptions } from '../domain/retention/late-repeat-options.ts'
+import type { SerializeBy } from '../domain/transaction/serialize-by.ts'
 import type { EncryptionKeys } from '../encryption/key-ring.ts'
 import type { WholeResponse } from './response/response.ts'
 
@@ -17,7 +18,7 @@ import type { WholeResponse } from './response/response.ts'
  */
 export type RequestScope<Req> = ((request: Req) => ScopeInput | Promise<ScopeInput>) | { readonly anonymous: string }
 
-/** The body of the request, for the options `fingerprint` and `finish`. */
+/** The body of the request, for options such as `fingerprint` and `serializeBy`. */
 export interface FingerprintBody {
   /** The body as received; undefined if the framework only keeps the parsed body. */
   readonly bytes: Uint8Array | undefined
@@ -273,7 +274,16 @@ export interface RouteOptions<Req> extends LateRepeatOptions {
    * status resource below `statusPath`.
    */
   readonly whenInProgress?: 'reject' | 'wait' | 'accept' | undefined
-  /** How long a retry waits, milliseconds. Default 10_000; 1 to 300_000. */
+  /**
+   * Returns the names of a request, such as `cart:7`, or nothing. Requests and other works with a common name run one after the other
+   * until their commit, in all processes. After `waitMs` without its turn, a request gets 503. Default none.
+   *
+   * @remarks
+   * It is not called for a replay. A request without a key gets 413 too if its body exceeds `bodyBytesMax`. With `mode: 'run'`, pass the
+   * option to `op.transaction` instead.
+   */
+  readonly serializeBy?: ((request: Req, body: FingerprintBody) => SerializeBy | Promise<SerializeBy>) | undefined
+  /** How long a retry waits, or a request for `serializeBy`, milliseconds. Default 10_000; 1 to 300_000. */
   readonly waitMs?: number | undefined
   /**
    * Path at which `operationStatus` is mounted, for example `/operations`. Required with `whenInProgress: 'accept'`, and if the handler calls `accept`.

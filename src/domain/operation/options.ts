@@ -5,9 +5,10 @@
  */
 
 import type { Isolation } from '../../contracts/store/operation/operation-store.ts'
-import { boolean, choice, integer, OptionTable, type Rule, SIGNAL } from '../../shared/option-table.ts'
+import { AS_GIVEN, boolean, choice, integer, OptionTable, type Rule, SIGNAL } from '../../shared/option-table.ts'
 import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../retention/bounds.ts'
 import { HORIZON, type LateRepeatOptions, WHEN_EXPIRED } from '../retention/late-repeat-options.ts'
+import type { SerializeBy } from '../transaction/serialize-by.ts'
 
 export interface TransactionOptions extends LateRepeatOptions {
   /**
@@ -15,7 +16,12 @@ export interface TransactionOptions extends LateRepeatOptions {
    * for the result for up to `waitMs`.
    */
   readonly whenInProgress?: 'reject' | 'wait' | undefined
-  /** How long to wait for another process, milliseconds. Default 10_000; 1 to 300_000. */
+  /**
+   * Works with a common name, such as `cart:7`, run one after the other until their commit, in all processes. After `waitMs` without
+   * its turn, the call throws TOO_BUSY. Default none.
+   */
+  readonly serializeBy?: SerializeBy
+  /** How long to wait for another process or for `serializeBy`, milliseconds. Default 10_000; 1 to 300_000. */
   readonly waitMs?: number | undefined
   /**
    * Skips the check for duplicates before the work, which saves a round trip. A duplicate then
@@ -40,19 +46,22 @@ export interface TransactionOptions extends LateRepeatOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-export const TRANSACTION_OPTIONS: OptionTable<TransactionOptions, 'isolation' | 'signal' | 'horizonMs'> =
-  /* @__PURE__ */ new OptionTable(() => ({
-    whenInProgress: choice(['reject', 'wait'], 'reject'),
-    waitMs: integer(1, 300_000, 10_000),
-    optimistic: boolean(false),
-    isolation: ISOLATION,
-    timeoutMs: integer(100, 3_600_000, 30_000),
-    attemptsMax: integer(1, 10, 3),
-    retentionMs: RETENTION,
-    signal: SIGNAL,
-    whenExpired: WHEN_EXPIRED,
-    horizonMs: HORIZON,
-  }))
+export const TRANSACTION_OPTIONS: OptionTable<
+  TransactionOptions,
+  'serializeBy' | 'isolation' | 'signal' | 'horizonMs'
+> = /* @__PURE__ */ new OptionTable(() => ({
+  whenInProgress: choice(['reject', 'wait'], 'reject'),
+  serializeBy: AS_GIVEN,
+  waitMs: integer(1, 300_000, 10_000),
+  optimistic: boolean(false),
+  isolation: ISOLATION,
+  timeoutMs: integer(100, 3_600_000, 30_000),
+  attemptsMax: integer(1, 10, 3),
+  retentionMs: RETENTION,
+  signal: SIGNAL,
+  whenExpired: WHEN_EXPIRED,
+  horizonMs: HORIZON,
+}))
 
 export interface StatementOptions extends LateRepeatOptions {
   /** How long the outcome is kept and the key stays in use, milliseconds. Default 30 days; 1 to 10 years. */

@@ -20,12 +20,15 @@ import { AFTER_CONFLICT, Contention } from '../transaction/contention.ts'
 import type { LiveWorkContext } from '../transaction/context.ts'
 import { refuseNesting } from '../transaction/current-work.ts'
 import { connectionLost } from '../transaction/ends.ts'
+import { digestsOf, type NameSource, turnOf } from '../transaction/serialize-by.ts'
+import type { Turn } from '../transaction/turn.ts'
 import { type AttemptEnd, type AttemptOptions, runAttempt } from './attempt.ts'
 import { type Call, EVENT_NAME, fromWork } from './call-event.ts'
 import type { Engine } from './engine.ts'
 import { unlessExpired } from './expired/detect-expiry.ts'
 import { firstAttempt } from './identify-and-fingerprint.ts'
 import { isFinished } from './is-finished.ts'
+import { requirePart } from './missing-store-parts.ts'
 import { type Operation, type Outcome, refuseOther, reused, unfinished } from './operation.ts'
 import { TRANSACTION_OPTIONS, type TransactionOptions } from './options.ts'
 import { type Found, outcomeOfCall, reportingWork } from './outcome-of-call.ts'
@@ -60,6 +63,7 @@ export interface TransactionSettings extends AttemptOptions, ExpirySettings {
   /** Replaces `attemptsMax` after a conflict. */
   readonly conflictsMax?: number | undefined
   readonly signal: AbortSignal | undefined
+  readonly names?: NameSource | undefined
 }
 
 /** Implements `once.transaction`; its promises are documented there. */
@@ -78,6 +82,7 @@ export async function runTransaction<Tx, T, R>(
   const given = engine.horizons.grown(options)
   const settings = given === undefined ? defaults : readOptions(given)
   refuseNesting('once.transaction')
+  if (settings.names !== undefined) requirePart(engine.parts, 'once.transaction: serializeBy', 'jobs')
   engine.horizons.stateCall('once.transaction', settings)
   const screening = isOurKey ? undefined : screenKey(engine, first, operation.key)
   if (screening !== undefined) await screening
@@ -116,6 +121,7 @@ class Transaction<Tx, W> {
   #hasWorkStarted = false
   /** The last look-up met a leased operation in progress. */
   #leased = false
+  #turn: Turn | undefined
 
   constructor(
     engine: Engine<Tx>,
@@ -158,11 +164,13 @@ class Transaction<Tx, W> {
   async #tryUntilDecided(leave: ((record: OperationRecord | undefined) => void) | undefined): Promise<Found> {
     let found: Found | undefined
     try {
+      if (this.#settings.names !== undefined) found = await this.#joinLines(this.#settings.names, leave === undefined)
+      if (found !== undefined) return found
       for (let turn = 0; turn - this.#polls - (this.#contention?.waits ?? 0) < TURNS_MAX; turn++) {
         const attempt = this.#tokens.length === 0 ? this.#first : { ...this.#first, token: randomUUID() }
         this.#tokens.push(attempt.token)
         const settings = turn === 0 ? this.#settings : this.#nextTurn()
-        const end = await runAttempt(this.#engine, attempt, this.#work, settings)
+        const end = await runAttempt(this.#engine, attempt, this.#work, settings, this.#turn)
         found = end.kind === 'committed' ? { record: end.record, replayed: false } : await this.#decide(attempt, end)
         if (found !== undefined) return found
       }
@@ -173,8 +181,22 @@ class Transaction<Tx, W> {
       if (this.#wasAtWork && isOnceError(reported)) atWork.add(reported)
       throw reported
     } finally {
+      this.#turn?.leave()
       leave?.(found?.record)
     }
+  }
+
+  /** A repeat gets its answer first, so it does not wait behind the other works of its names. */
+  async #joinLines(names: NameSource, isDuplicate: boolean): Promise<Found | undefined> {
+    const found = await this.#lookup()
+    if (found !== undefined) return found
+    const running = isDuplicate ? this.#engine.inFlight.get(this.#first.id) : undefined
+    if (running !== undefined) {
+      if (sameBytes(running.payload, this.#first.fingerprint.value)) throw inProgress()
+      throw reused(notKnown('the first call is still running'))
+    }
+    this.#turn = await turnOf(this.#engine.flow, names, this.#settings)
+    return undefined
   }
 
   /** After a conflict the gate clears an expired row; after a wait no user code runs before the verdict. */
@@ -358,7 +380,9 @@ class Transaction<Tx, W> {
 
 function readOptions(options: TransactionOptions): TransactionSettings {
   const read = TRANSACTION_OPTIONS.readers('once.transaction', options)
+  const digests = options.serializeBy === undefined ? undefined : digestsOf(options.serializeBy)
   return {
+    names: digests && (() => digests),
     whenInProgress: read.whenInProgress(options.whenInProgress),
     waitMs: read.waitMs(options.waitMs),
     isolation: read.isolation(options.isolation),

@@ -16,12 +16,13 @@ import { Unrecorded } from '../../domain/operation/work-result.ts'
 import type { LiveWorkContext } from '../../domain/transaction/context.ts'
 import { noteRoute, type WorkInTransaction } from '../../domain/transaction/current-work.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
-import { type Exchange, type GuardAnswer, instead, UNRECORDED } from '../exchange.ts'
+import { type Exchange, type GuardAnswer, instead, type RequestBody, UNRECORDED } from '../exchange.ts'
 import { AtomicContext } from '../handler/atomic-context.ts'
 import { awaitLateWrites, reportLostCount, reportUnprotectedWrites } from '../handler/unprotected-writes.ts'
 import type { Policy } from '../policy.ts'
 import { callerLeft } from '../reports/overload.ts'
 import { routeOf } from '../reports/route-name.ts'
+import { namesOfRequest } from '../request/serialized-names.ts'
 import { endingOfResponse, fateOf } from '../response/commit-decision.ts'
 import { lateCallerOf, signOf } from '../response/late-authentication.ts'
 import { acceptedResponse } from '../response/problem.ts'
@@ -64,6 +65,7 @@ export class AtomicFlow<Tx, Req> {
     attempt: Attempt,
     key: string | undefined,
     references: References,
+    body: RequestBody | undefined,
   ): Promise<GuardAnswer> {
     if (this.#looksFirst(attempt)) {
       const record = await this.#lookedUp(attempt)
@@ -84,7 +86,7 @@ export class AtomicFlow<Tx, Req> {
         this.#engine,
         attempt,
         this.#workOf(exchange, attempt, key, references, run),
-        settingsOf(this.#engine, this.#policy, exchange),
+        settingsOf(this.#engine, this.#policy, exchange, body),
       )
       if (found.replayed) this.#addLooks(LOOKS_OF_REPLAY)
       else if (run.work !== undefined) run.work.isFinal = true
@@ -194,8 +196,10 @@ export function settingsOf<Tx, Req>(
   engine: Engine<Tx>,
   policy: Policy<Req>,
   exchange: Exchange<Tx, Req>,
+  body: RequestBody | undefined,
 ): TransactionSettings {
-  const { transaction } = policy
+  const names = namesOfRequest(policy, exchange, body)
+  const transaction = names === undefined ? policy.transaction : { ...policy.transaction, names }
   if (engine.traits.conflictsAtOnce !== true) return transaction
   let hasLeft: (() => boolean) | undefined
   return { ...transaction, route: routeOf(policy, exchange), watchCaller: () => (hasLeft ??= exchange.watchCaller()) }

@@ -13,18 +13,19 @@ import { runKeyless } from '../../domain/operation/keyless-transaction.ts'
 import type { LiveWorkContext } from '../../domain/transaction/context.ts'
 import { noteRoute, type WorkInTransaction } from '../../domain/transaction/current-work.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
-import { type Exchange, type GuardAnswer, instead, UNRECORDED } from '../exchange.ts'
+import { type Exchange, type GuardAnswer, instead, type RequestBody, UNRECORDED } from '../exchange.ts'
 import { AtomicContext } from '../handler/atomic-context.ts'
 import { awaitLateWrites, reportLostCount, reportUnprotectedWrites } from '../handler/unprotected-writes.ts'
 import type { Policy } from '../policy.ts'
 import { callerLeft } from '../reports/overload.ts'
 import { routeOf } from '../reports/route-name.ts'
 import type { SlowRequests } from '../reports/slow-requests.ts'
-import { doubleSubmitIntent, doubleSubmitPolicy } from '../request/double-submit.ts'
-import { type Intent, tenantIfAny } from '../request/operation-identity.ts'
+import { type DoubleSubmit, doubleSubmitIntent, doubleSubmitPolicy } from '../request/double-submit.ts'
+import { tenantIfAny } from '../request/operation-identity.ts'
 import { partitionOf } from '../request/store-partition.ts'
 import { type TenantLimit, tenantLimitOf } from '../request/tenant-limit.ts'
 import { fateOf } from '../response/commit-decision.ts'
+import { tooLargeProblem } from '../response/error-to-problem.ts'
 import { unresolvedWithoutKey } from '../response/problem.ts'
 import { headOf } from '../response/response.ts'
 import { AtomicFlow, settingsOf } from './atomic.ts'
@@ -60,11 +61,14 @@ export class KeylessFlow<Tx, Req> {
     // The body has to arrive before the transaction opens, or a few slow callers would hold all connections.
     const body = await exchange.peekBody(policy.bodyBytesMax).catch(() => undefined)
     if (body === 'gone') return { kind: 'gone' }
-    const partition = partitionOf(policy, exchange, body === 'too-large' ? undefined : body)
+    // Otherwise a caller could pad its body to hide the names in it.
+    if (body === 'too-large' && policy.serializeBy !== undefined) return instead(tooLargeProblem(policy))
+    const read = body === 'too-large' ? undefined : body
+    const partition = partitionOf(policy, exchange, read)
     this.#slowRequests.awaitsDatabase(exchange)
     const share = this.#tenantLimit.enter(tenant ?? [''], policy.inProgressMax)
     try {
-      return await this.#runUnrecorded(exchange, partition)
+      return await this.#runUnrecorded(exchange, partition, read)
     } catch (error) {
       if (!isOnceError(error, 'COMMIT_UNRESOLVED')) throw error
       const hint = 'A retry would run again, so check whether the request took effect.'
@@ -76,19 +80,27 @@ export class KeylessFlow<Tx, Req> {
     }
   }
 
-  async #runRecorded(flow: AtomicFlow<Tx, Req>, exchange: Exchange<Tx, Req>, intent: Intent): Promise<GuardAnswer> {
+  async #runRecorded(
+    flow: AtomicFlow<Tx, Req>,
+    exchange: Exchange<Tx, Req>,
+    intent: DoubleSubmit,
+  ): Promise<GuardAnswer> {
     this.#slowRequests.awaitsDatabase(exchange)
     const { attempt, references } = await newRouteAttempt(this.#engine, this.#policy, exchange, intent)
     exchange.call?.about(attempt, undefined)
     const share = this.#tenantLimit.enter(intent.tenant, this.#policy.inProgressMax, attempt.id)
     try {
-      return await flow.answer(exchange, attempt, undefined, references)
+      return await flow.answer(exchange, attempt, undefined, references, intent.body)
     } finally {
       this.#tenantLimit.leave(share)
     }
   }
 
-  async #runUnrecorded(exchange: Exchange<Tx, Req>, partition: string | undefined): Promise<GuardAnswer> {
+  async #runUnrecorded(
+    exchange: Exchange<Tx, Req>,
+    partition: string | undefined,
+    body: RequestBody | undefined,
+  ): Promise<GuardAnswer> {
     const name = () => routeOf(this.#policy, exchange)
     let refused: WorkInTransaction | undefined
     const work = async (context: LiveWorkContext<Tx>) => {
@@ -107,7 +119,7 @@ export class KeylessFlow<Tx, Req> {
       if (fate === 'reject') refused = own
       return false
     }
-    await runKeyless(this.#engine, work, settingsOf(this.#engine, this.#policy, exchange), partition)
+    await runKeyless(this.#engine, work, settingsOf(this.#engine, this.#policy, exchange, body), partition)
     // A client does not retry such a status.
     if (refused !== undefined) refused.isFinal = true
     return UNRECORDED

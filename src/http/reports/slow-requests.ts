@@ -33,7 +33,7 @@ export class SlowRequests<Tx, Req> {
 
   #watchDatabase(exchange: Exchange<Tx, Req>, afterMs: number): void {
     exchange.watch = new Watchdog(afterMs, () => {
-      if (this.#policy.whenInProgress === 'wait') this.#probe(exchange)
+      if (this.#policy.whenInProgress === 'wait' || this.#policy.serializeBy !== undefined) this.#probe(exchange)
       else this.#policy.warnings.stalled(exchange)
     })
   }
@@ -58,7 +58,7 @@ export class SlowRequests<Tx, Req> {
     warnings.overdue(exchange, warnAfterMs)
   }
 
-  /** The request may be waiting for another one with its key, so only a separate question shows a silent database. */
+  /** The request may be waiting for another one with its key or name, so only a separate question shows a silent database. */
   #probe(exchange: Exchange<Tx, Req>): void {
     exchange.watch?.restart()
     if (this.#isProbing) return

@@ -20,6 +20,10 @@ import { requestHeader } from './read-header.ts'
 import { isLikelySecret, MEMBERS_MAX, secretMember } from './sensitive-form-fields.ts'
 import { partitionOf } from './store-partition.ts'
 
+export interface DoubleSubmit extends Intent {
+  readonly body: RequestBody
+}
+
 /** The rules of a route for requests that have such a key. */
 export function doubleSubmitPolicy<Req>(policy: Policy<Req>, windowMs: number): Policy<Req> {
   // The second click waits as long as the first may run.
@@ -42,7 +46,7 @@ export async function doubleSubmitIntent<Req>(
   policy: Policy<Req>,
   exchange: Exchange<unknown, Req>,
   tenant: readonly string[] | undefined,
-): Promise<Intent | 'gone' | undefined> {
+): Promise<DoubleSubmit | 'gone' | undefined> {
   const unprotected = (cause: string): undefined => {
     const message = `${routeOf(policy, exchange)}: doubleSubmitMs does not protect a request ${cause}.`
     engine.reporter.report('double-submit-unprotected', message)
@@ -64,7 +68,7 @@ export async function doubleSubmitIntent<Req>(
     // The stored form, so that the record's id reveals no more about the payload than its fingerprint does.
     const digest = Buffer.from(storedFingerprint(fingerprint, secrets).value).toString('hex')
     // Keys of callers are ASCII, so none of them is equal to this one.
-    return { tenant, key: `§${digest}`, fingerprint, partition: partitionOf(policy, exchange, body) }
+    return { tenant, key: `§${digest}`, fingerprint, partition: partitionOf(policy, exchange, body), body }
   } catch (error) {
     if (error instanceof InvalidBody)
       return unprotected('whose parsed JSON cannot be compared. Put the guard before the parser')

@@ -13,6 +13,8 @@ import { requestHeader } from './read-header.ts'
 
 type Parse = (text: string) => unknown
 
+export const UNREAD: FingerprintBody = { bytes: undefined, json: () => undefined }
+
 /** `json` must find what the framework's parser will find: else all compressed requests would have the same fields. */
 export function hookBody(
   { bodyBytesMax }: Pick<Policy<unknown>, 'bodyBytesMax'>,

@@ -7,10 +7,8 @@
 import { checkedPartition } from '../../domain/operation/identity.ts'
 import type { Exchange, RequestBody } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
-import { hookBody } from './hook-body.ts'
+import { hookBody, UNREAD } from './hook-body.ts'
 import { asSetupError } from './operation-identity.ts'
-
-const UNREAD = { bytes: undefined, json: () => undefined }
 
 /** @param body - Undefined for a request without a key whose body is too large or cannot be read. */
 export function partitionOf<Req>(

@@ -13,6 +13,7 @@ export function refuseBeyondStore<Req>(engine: Engine<unknown>, policy: Policy<R
   const { where, run, transaction, partition, hasStatusPath } = policy
   if (run !== undefined) requirePart(engine.parts, `${where}: mode: 'run'`, 'jobs')
   if (transaction.whenExpired === 'keep') requirePart(engine.parts, `${where}: whenExpired: 'keep'`, 'jobs')
+  if (policy.serializeBy !== undefined) requirePart(engine.parts, `${where}: serializeBy`, 'jobs')
   refuseWrongPartition(engine.traits, where, partition)
   if (hasStatusPath) refuseStatusByReference(engine, `${where}: statusPath`)
 }

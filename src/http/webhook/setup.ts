@@ -23,7 +23,7 @@ const RETENTION_MIN_MS = 35 * DAY_MS
 const MARGIN_MS = 5 * DAY_MS
 
 export interface Setup<Tx>
-  extends Pick<WebhookSettings, 'from' | 'scope' | 'partition' | 'failuresMax' | 'encryption'> {
+  extends Pick<WebhookSettings, 'from' | 'scope' | 'partition' | 'serializeBy' | 'failuresMax' | 'encryption'> {
   /** For example `webhook stripe`. */
   readonly name: string
   /** For warnings and the row of the process. It has the scope, which may name a tenant, only with `identify`. */
@@ -46,8 +46,9 @@ export function readSetup<Tx>(engine: Engine<Tx>, options: WebhookOptions, handl
     throw new TypeError("webhook needs from: a provider of 'effectively-once/webhooks', such as stripe({ secrets })")
   }
   const settings = WEBHOOK_OPTIONS.read('webhook', options)
-  const { from, scope, partition, failuresMax, whenExpired, ...shared } = settings
+  const { from, scope, partition, serializeBy, failuresMax, whenExpired, ...shared } = settings
   refuseWrongPartition(engine.traits, 'webhook', partition)
+  if (serializeBy !== undefined) requirePart(engine.parts, 'webhook: serializeBy', 'jobs')
   if (failuresMax !== undefined) requirePart(engine.parts, 'webhook: failuresMax', 'jobs')
   if (whenExpired === 'keep') requirePart(engine.parts, "webhook: whenExpired: 'keep'", 'jobs')
   stateEncryptionOfRoute(engine, settings.encryption)
@@ -60,6 +61,7 @@ export function readSetup<Tx>(engine: Engine<Tx>, options: WebhookOptions, handl
     from,
     scope,
     partition,
+    serializeBy,
     failuresMax,
     encryption: settings.encryption,
     name,

@@ -68,8 +68,18 @@ export function optionsFor<Req>(
   tenantOf: (request: Req) => string | undefined,
 ): RouteOptions<Req> {
   const seen = (request: Req): ScenarioRequest => ({ tenant: tenantOf(request) })
-  const { finish, fingerprint, reconstruct, authorizeReplay, formatRefusal, form, onError, partition, ...rest } =
-    options as ScenarioOptions
+  const {
+    finish,
+    fingerprint,
+    reconstruct,
+    authorizeReplay,
+    formatRefusal,
+    form,
+    onError,
+    partition,
+    serializeBy,
+    ...rest
+  } = options as ScenarioOptions
   return {
     ...rest,
     // The header may be missing despite the type, and the request is refused then.
@@ -77,6 +87,7 @@ export function optionsFor<Req>(
     ...(finish && { finish: { ...finish, payload: (request: Req, body) => finish.payload(seen(request), body) } }),
     ...(fingerprint && { fingerprint: (request: Req, body) => fingerprint(seen(request), body) }),
     ...(partition && { partition: (request: Req, body) => partition(seen(request), body) }),
+    ...(serializeBy && { serializeBy: (request: Req, body) => serializeBy(seen(request), body) }),
     ...(reconstruct && { reconstruct: (meta, request: Req) => reconstruct(meta, seen(request)) }),
     ...(authorizeReplay && { authorizeReplay: (request: Req, meta) => authorizeReplay(seen(request), meta) }),
     ...(formatRefusal && { formatRefusal: (refusal, request: Req) => formatRefusal(refusal, seen(request)) }),

@@ -10,6 +10,7 @@ import type {
   CommitEnd,
   GuardedTransaction,
 } from '../../../src/contracts/store/transaction/guarded-transaction.ts'
+import type { NameLocks } from '../../../src/contracts/store/transaction/name-locks.ts'
 import { lateUse } from '../../../src/domain/transaction/current-work.ts'
 import { endByVerdict } from '../../../src/domain/transaction/early-end.ts'
 import { usedLate } from '../../../src/shared/used-after-end.ts'
@@ -23,6 +24,7 @@ export interface MemoryHooks<Verdict, Record> {
   record(record: Record): CommitEnd
   /** Releases the locks when the transaction ends. */
   release?(): void
+  readonly names?: NameLocks | undefined
 }
 
 /** The parts of the store that every transaction needs. */
@@ -32,6 +34,8 @@ export interface MemoryHost {
   /** Makes `tx` usable with `once.in(tx)`. */
   join(tx: MemoryTx, transaction: MemoryTransaction): void
 }
+
+const heldNames = new WeakMap<MemoryDatabase, Set<string>>()
 
 export class MemoryGuardedTransaction<Verdict extends AnyVerdict, Record>
   implements GuardedTransaction<MemoryTx, Verdict, Record>
@@ -101,7 +105,18 @@ export class MemoryGuardedTransaction<Verdict extends AnyVerdict, Record>
   #ask(): Verdict {
     // A lock that is taken after the end would never be released.
     if (this.#verdict === undefined && this.#writes.ended) throw usedLate('tx was used')
+    if (this.#verdict === undefined && this.#hooks.names !== undefined) this.#takeNames(this.#hooks.names)
     this.#verdict ??= this.#hooks.ask()
     return this.#verdict
+  }
+
+  #takeNames(names: NameLocks): void {
+    const held = heldNames.get(this.#host.database) ?? new Set()
+    heldNames.set(this.#host.database, held)
+    names.areHeld = !names.digests.some((digest) => held.has(digest))
+    for (const digest of names.areHeld ? names.digests : []) {
+      held.add(digest)
+      this.#writes.atEnd(() => held.delete(digest))
+    }
   }
 }

@@ -22,7 +22,7 @@ import { insideAnother, toOnceError } from '../connection/errors.ts'
 import type { PostgresSettings } from '../connection/store-settings.ts'
 import { outboxWrites } from '../outbox/insert.ts'
 import { failureOf } from './failure.ts'
-import { type CommitResult, GatedTransaction } from './gated-transaction.ts'
+import { type CommitResult, GatedTransaction, type Prelude } from './gated-transaction.ts'
 import { type Statements, statements } from './transaction.sql.ts'
 
 /** The question and the record of one kind. */
@@ -80,6 +80,7 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
     settings: PostgresSettings,
     { gate, check, onEmptyCheck, isolation }: Question,
     hooks: PostgresHooks<Verdict, Record>,
+    prelude?: Prelude,
   ) {
     const opening = check === undefined ? [beginOf(isolation), gate] : [beginOf(isolation), gate, check]
     this.#gated = new GatedTransaction(client, connections, opening, settings)
@@ -87,6 +88,7 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
     this.#hooks = hooks
     this.#onEmptyCheck = onEmptyCheck
     this.#settings = settings
+    if (prelude !== undefined) this.#gated.beginWith(prelude)
   }
 
   get isAsked(): boolean {
