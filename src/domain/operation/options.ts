@@ -46,10 +46,9 @@ export interface TransactionOptions extends LateRepeatOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-export const TRANSACTION_OPTIONS: OptionTable<
-  TransactionOptions,
-  'serializeBy' | 'isolation' | 'signal' | 'horizonMs'
-> = /* @__PURE__ */ new OptionTable(() => ({
+type Unset = 'serializeBy' | 'isolation' | 'signal' | 'horizonMs'
+
+export const TRANSACTION_OPTIONS: OptionTable<TransactionOptions, Unset> = /* @__PURE__ */ new OptionTable(() => ({
   whenInProgress: choice(['reject', 'wait'], 'reject'),
   serializeBy: AS_GIVEN,
   waitMs: integer(1, 300_000, 10_000),

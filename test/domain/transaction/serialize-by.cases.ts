@@ -109,6 +109,18 @@ export function serializeByClaims<Tx>(open: () => Promise<Wallets<Tx>>): void {
     await release()
   })
 
+  test('a process whose line never empties lets another process have the name', async () => {
+    const serializeBy = randomUUID()
+    let isServed = false
+    const again = async () => {
+      while (!isServed) await bet(wallets.here, serializeBy)
+    }
+    const rush = Promise.all(upTo(8).map(again))
+    await bet(wallets.here, serializeBy)
+    await bet(wallets.there, serializeBy).finally(() => (isServed = true))
+    await rush
+  })
+
   test('a work that throws, rejects or times out frees its names', async () => {
     const serializeBy = randomUUID()
     const run = (work: () => unknown, timeoutMs?: number) =>

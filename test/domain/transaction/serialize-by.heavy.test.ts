@@ -1,4 +1,5 @@
 /** `serializeBy` behind a pooler, on further drivers, and on MongoDB. */
+
 import { randomUUID } from 'node:crypto'
 import { MongoClient } from 'mongodb'
 import pg from 'pg'
@@ -6,9 +7,12 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import { postgresJs } from '../../../src/adapters/stores/postgres-js/index.ts'
 import { createOnce } from '../../../src/index.ts'
 import { migratedPglite } from '../../support/migrated-pglite.ts'
 import { freshDatabase, openDatabase, sharedMongo } from '../../support/mongodb.ts'
+import { DRIVERS } from '../../support/postgres-js.ts'
+import { openOrdersDatabase } from '../../support/scenes/orders-database.ts'
 import { canStartPgBouncer, type PgBouncer, startPgBouncer } from '../../support/services/pgbouncer.ts'
 import { betOnPostgres, operation, serializeByClaims, walletsOnPostgres } from './serialize-by.cases.ts'
 
@@ -27,6 +31,40 @@ describe.skipIf(!canStartPgBouncer).for(['read committed', 'repeatable read'])('
     const through = async (url: string) => (bouncer = await startPgBouncer(url, { poolSize: 6 })).through(url)
     const wallets = await walletsOnPostgres({ isolation, through })
     return { ...wallets, close: () => wallets.close().finally(() => bouncer?.stop()) }
+  })
+})
+
+test.skipIf(!canStartPgBouncer)('an error while the session has the locks leaves none in the pooler', async () => {
+  const db = await openOrdersDatabase()
+  const bouncer = await startPgBouncer(db.url)
+  onTestFinished(() => bouncer.stop().then(() => db.close()))
+  // The second call comes from the statement that moves the locks back to a transaction.
+  await db.admin.query(`
+    create sequence calls;
+    alter function effectively_once.open(text) rename to real_open;
+    create function effectively_once.open(ms text) returns text language sql
+      as $$select 1 / (nextval('calls') - 2); select effectively_once.real_open(ms)$$`)
+  const options = { serializeBy: 'cart', isolation: 'repeatable read' } as const
+  const pooled = db.once({ connectionString: bouncer.through(db.url), idleTimeoutMillis: 1 })
+  await expect(pooled.transaction(operation(), () => 'ran', options)).rejects.toThrow()
+  expect((await db.once().transaction(operation(), () => 'ran', options)).value).toBe('ran')
+})
+
+describe.for(['3', '4'] as const)('on postgres.js %s', (version) => {
+  serializeByClaims(async () => {
+    const db = await openOrdersDatabase()
+    const connection = { default_transaction_isolation: 'repeatable read' } as const
+    const [one, two] = [DRIVERS[version](db.url, { connection }), DRIVERS[version](db.url, { connection })]
+    return {
+      here: createOnce({ store: postgresJs(one), quiet: true }),
+      there: createOnce({ store: postgresJs(two), quiet: true }),
+      async bet(tx, player) {
+        const { length } = await tx`select id from orders where ref = ${player}`
+        await tx`insert into orders (ref) values (${player})`
+        return length
+      },
+      close: () => Promise.all([one.end({ timeout: 0 }), two.end({ timeout: 0 })]).then(() => db.close()),
+    }
   })
 })
 

@@ -51,6 +51,18 @@ test('the snapshot is newer than the lock, so it has a commit that came just bef
   expect((await counting).value).toBe(1)
 })
 
+test('a connection that is lost while it takes the names costs no attempt', async () => {
+  const db = await openOrdersDatabase()
+  onTestFinished(() => db.close())
+  await db.admin.query(`
+    create sequence calls;
+    alter function effectively_once.open(text) rename to real_open;
+    create function effectively_once.open(ms text) returns text language sql as $$
+      select case when nextval('calls') = 2 then pg_terminate_backend(pg_backend_pid()) end; select effectively_once.real_open(ms)$$`)
+  const options = { serializeBy: 'cart', isolation: 'repeatable read', attemptsMax: 1 } as const
+  expect((await db.once().transaction(operation(), () => 'ran', options)).value).toBe('ran')
+})
+
 test('a name is the same in every schema of a database, and as an integer or its digits', async () => {
   const db = await openOrdersDatabase()
   onTestFinished(() => db.close())
