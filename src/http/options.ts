@@ -7,8 +7,8 @@
 import type { Isolation } from '../contracts/store/operation/operation-store.ts'
 import type { LeaseOptions } from '../domain/job/options.ts'
 import type { ScopeInput } from '../domain/operation/identity.ts'
+import type { SerializeBy } from '../domain/operation/serialize-by.ts'
 import type { LateRepeatOptions } from '../domain/retention/late-repeat-options.ts'
-import type { SerializeBy } from '../domain/transaction/serialize-by.ts'
 import type { EncryptionKeys } from '../encryption/key-ring.ts'
 import type { WholeResponse } from './response/response.ts'
 
@@ -275,10 +275,11 @@ export interface RouteOptions<Req> extends LateRepeatOptions {
    */
   readonly whenInProgress?: 'reject' | 'wait' | 'accept' | undefined
   /**
-   * Returns the names of a request, such as `cart:7`, or nothing. Requests and other works with a common name run one after the other
-   * until their commit, in all processes. After `waitMs` without its turn, a request gets 503. Default none.
+   * Returns names, such as `cart:7`. Works with a common name run one at a time. Default none.
    *
    * @remarks
+   * That holds until their commit, in all processes. After `waitMs` without its turn, a request gets 503.
+   *
    * It is not called for a replay. A request without a key gets 413 too if its body exceeds `bodyBytesMax`. With `mode: 'run'`, pass the
    * option to `op.transaction` instead.
    */

@@ -8,7 +8,7 @@ import type { Isolation } from '../../contracts/store/operation/operation-store.
 import { AS_GIVEN, boolean, choice, integer, OptionTable, type Rule, SIGNAL } from '../../shared/option-table.ts'
 import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../retention/bounds.ts'
 import { HORIZON, type LateRepeatOptions, WHEN_EXPIRED } from '../retention/late-repeat-options.ts'
-import type { SerializeBy } from '../transaction/serialize-by.ts'
+import type { SerializeBy } from './serialize-by.ts'
 
 export interface TransactionOptions extends LateRepeatOptions {
   /**
@@ -17,8 +17,11 @@ export interface TransactionOptions extends LateRepeatOptions {
    */
   readonly whenInProgress?: 'reject' | 'wait' | undefined
   /**
-   * Works with a common name, such as `cart:7`, run one after the other until their commit, in all processes. After `waitMs` without
-   * its turn, the call throws TOO_BUSY. Default none.
+   * Works with a common name run one at a time. Default none.
+   *
+   * @remarks
+   * That holds until their commit, in all processes. After `waitMs` without its turn, the call throws TOO_BUSY. If `signal` aborts that
+   * wait, the call throws its reason.
    */
   readonly serializeBy?: SerializeBy
   /** How long to wait for another process or for `serializeBy`, milliseconds. Default 10_000; 1 to 300_000. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { digestsOf, type NameSource } from '../../domain/transaction/serialize-by.ts'
+import { digestsOf, type NameSource } from '../../domain/operation/serialize-by.ts'
 import type { Exchange, RequestBody } from '../exchange.ts'
 import { awaitHook } from '../hooks.ts'
 import type { Policy } from '../policy.ts'

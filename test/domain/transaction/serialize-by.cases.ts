@@ -17,7 +17,7 @@ export interface Wallets<Tx> {
 
 export const operation = (key: string = randomUUID()) => ({ scope: 'bets', key, payload: null })
 const upTo = (count: number) => Array.from({ length: count }, (_, n) => n)
-const sorted = (counts: readonly unknown[]) => counts.map(Number).sort((a, b) => a - b)
+export const sorted = (counts: readonly unknown[]) => counts.map(Number).sort((a, b) => a - b)
 const PATIENT = { waitMs: 120_000, attemptsMax: 1 } as const
 
 /** Starts a work that keeps its names until the returned function is called. */

@@ -14,7 +14,7 @@ import { freshDatabase, openDatabase, sharedMongo } from '../../support/mongodb.
 import { DRIVERS } from '../../support/postgres-js.ts'
 import { openOrdersDatabase } from '../../support/scenes/orders-database.ts'
 import { canStartPgBouncer, type PgBouncer, startPgBouncer } from '../../support/services/pgbouncer.ts'
-import { betOnPostgres, operation, serializeByClaims, walletsOnPostgres } from './serialize-by.cases.ts'
+import { betOnPostgres, operation, serializeByClaims, sorted, walletsOnPostgres } from './serialize-by.cases.ts'
 
 class PlainClient extends pg.Client {
   static readonly Query = undefined
@@ -75,7 +75,7 @@ test('on PGlite, the works of a name run one after the other under REPEATABLE RE
   const once = createOnce({ store: postgres(pool) })
   const options = { serializeBy: 'ann', isolation: 'repeatable read' } as const
   const bet = async () => (await once.transaction(operation(), ({ tx }) => betOnPostgres(tx, 'ann'), options)).value
-  expect((await Promise.all([bet(), bet(), bet()])).sort()).toEqual([0, 1, 2])
+  expect(sorted(await Promise.all([bet(), bet(), bet()]))).toEqual([0, 1, 2])
 })
 
 describe.skipIf(sharedMongo === undefined)('on MongoDB', () => {
@@ -119,6 +119,6 @@ describe.skipIf(sharedMongo === undefined)('on MongoDB', () => {
       return (await routes[n % 2]?.(new Request(`http://127.0.0.1/${'abc'[n % 3]}`, init)))?.text()
     }
     const answers = await Promise.all(Array.from({ length: 24 }, (_, n) => bet(n)))
-    expect(answers.sort()).toEqual([...'abc'].flatMap((player) => [...'01234567'].map((count) => player + count)))
+    expect(new Set(answers)).toEqual(new Set(answers.map((_, n) => `${'abc'[n % 3]}${Math.floor(n / 3)}`)))
   })
 })

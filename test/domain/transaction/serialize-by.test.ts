@@ -84,7 +84,7 @@ test('the undo of a step has the names of its step', async () => {
     release ??= await holding(once, serializeBy)
     void once.transaction(operation(), () => void order.push('earlier'), { serializeBy })
     await new Promise(setImmediate)
-    setImmediate(release)
+    setImmediate(() => void release?.())
     return rejected('no')
   })
   expect(order).toEqual(['earlier', 'undo'])

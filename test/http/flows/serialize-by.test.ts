@@ -1,7 +1,6 @@
 /** `serializeBy` on routes and webhooks. ../../domain/transaction/serialize-by.cases.ts has the claims about the stores. */
 import { randomUUID } from 'node:crypto'
-import { sql } from 'drizzle-orm'
-import { drizzle } from 'drizzle-orm/node-postgres'
+import { Kysely, PostgresDialect } from 'kysely'
 import pg from 'pg'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { idempotency, webhook } from '../../../src/adapters/frameworks/fetch/index.ts'
@@ -10,7 +9,7 @@ import { stripe } from '../../../src/adapters/webhooks/index.ts'
 import type { FingerprintBody, RouteOptions } from '../../../src/http/options.ts'
 import { createOnce } from '../../../src/index.ts'
 import { memory } from '../../../tools/testing/index.ts'
-import { holding, operation } from '../../domain/transaction/serialize-by.cases.ts'
+import { holding, operation, sorted } from '../../domain/transaction/serialize-by.cases.ts'
 import { send } from '../../support/http/client.ts'
 import { ADAPTERS } from '../../support/http/everywhere.ts'
 import { SECRET, stripePost } from '../../support/http/signers.ts'
@@ -25,7 +24,7 @@ const checkout = (cart: unknown, key: string | null = randomUUID()) =>
     body: JSON.stringify({ cart }),
   })
 
-function shop(options: Partial<RouteOptions<Request>> = {}) {
+function shop(options: Omit<RouteOptions<Request>, 'scope' | 'operation'> = {}) {
   const once = createOnce({ store: memory(), quiet: true })
   const handler = vi.fn(() => new Response(null, { status: 201 }))
   const given = { scope: () => 'ann', operation: 'checkout', serializeBy: cartOf, waitMs: 20, ...options }
@@ -58,15 +57,18 @@ test.for(['read committed', 'repeatable read', 'serializable'] as const)(
     const options = { scope: () => 'ann', operation: 'checkout', required: false, isolation, waitMs: 60_000 }
     const routes = pools.map((pool) =>
       idempotency(createOnce({ store: postgres(pool), quiet: true }), { ...options, serializeBy: cartOf }, () =>
-        drizzle(pool).transaction(async (tx) => {
-          if ((await tx.execute(sql`select from orders`)).rowCount !== 0) return new Response(null, { status: 200 })
-          await tx.execute(sql`insert into orders (ref) values ('cart')`)
-          return new Response(null, { status: 201 })
-        }),
+        new Kysely<{ orders: { ref: string } }>({ dialect: new PostgresDialect({ pool }) })
+          .transaction()
+          .execute(async (tx) => {
+            if (await tx.selectFrom('orders').select('ref').executeTakeFirst())
+              return new Response(null, { status: 200 })
+            await tx.insertInto('orders').values({ ref: 'cart' }).execute()
+            return new Response(null, { status: 201 })
+          }),
       ),
     )
     const posts = routes.flatMap((route) => [undefined, undefined, null].map((key) => route(checkout('cart', key))))
-    expect((await Promise.all(posts)).map(({ status }) => status).sort()).toEqual([200, 200, 200, 200, 200, 201])
+    expect(sorted((await Promise.all(posts)).map(({ status }) => status))).toEqual([200, 200, 200, 200, 200, 201])
     expect(await db.count('cart')).toBe(1)
   },
 )

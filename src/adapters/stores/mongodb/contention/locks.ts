@@ -12,10 +12,10 @@ import { backoffMs, pause } from '../../../../shared/waiting.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import { failureOf } from '../connection/classify.ts'
 import { Session } from '../connection/start-commit-abort.ts'
+import { insertClaims } from '../operation/take-key.ts'
 import type { Poll, WaitList } from './cross-process-wait-list.ts'
 import { type Blocked, isPromised, withInheritedAge } from './precedence.ts'
 import { type Entry, Queue, type Wait } from './queue.ts'
-import { insertClaims } from './read-conflicts.ts'
 
 /** Only the first of a queue polls. */
 const POLL = { minMs: 2, maxMs: 50 }

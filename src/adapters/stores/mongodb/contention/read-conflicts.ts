@@ -10,7 +10,8 @@
 
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import type { MongoSession } from '../driver-types.ts'
-import { OPERATION_FORMAT, OPERATIONS } from '../operation/documents.ts'
+import { OPERATIONS } from '../operation/documents.ts'
+import { insertClaims } from '../operation/take-key.ts'
 
 /** The turns of one transaction. Its methods throw the driver's errors. */
 export class ReadConflicts {
@@ -35,9 +36,4 @@ export class ReadConflicts {
   rolledBack(): void {
     this.#taken.clear()
   }
-}
-
-export function insertClaims(database: MongoDatabase, ids: readonly string[], session: MongoSession): Promise<unknown> {
-  const claims = ids.map((_id) => ({ _id, format: OPERATION_FORMAT, token: '' }))
-  return database.collection(OPERATIONS).insertMany(claims, { session })
 }

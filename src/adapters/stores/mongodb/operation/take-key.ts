@@ -41,3 +41,9 @@ export async function takeKey(
 export function claimFields(token: string): Document {
   return { ...literals({ format: OPERATION_FORMAT, token }), purgeAt: NOW }
 }
+
+/** Claims that only stand for locks. Their transaction deletes them, or never commits. */
+export function insertClaims(database: MongoDatabase, ids: readonly string[], session: MongoSession): Promise<unknown> {
+  const claims = ids.map((_id) => ({ _id, format: OPERATION_FORMAT, token: '' }))
+  return database.collection(OPERATIONS).insertMany(claims, { session })
+}

@@ -1,5 +1,5 @@
 /**
- * The option `serializeBy`: checks its names. ./turn.ts waits for them.
+ * The option `serializeBy`: checks its names. ../transaction/turn.ts waits for them.
  *
  * @module
  */
@@ -9,17 +9,17 @@ import { inOwnWords } from '../../shared/error-name.ts'
 import { Lazy } from '../../shared/lazy.ts'
 import type { ObjectIdLike } from '../../shared/object-id.ts'
 import { describe } from '../../shared/options.ts'
-import { scopePart } from '../operation/identity.ts'
-import type { FlowHost } from './run-transaction.ts'
-import type { Turn, TurnLimits } from './turn.ts'
+import type { FlowHost } from '../transaction/run-transaction.ts'
+import type { Turn, TurnLimits } from '../transaction/turn.ts'
+import { scopePart } from './identity.ts'
 
-type Name = string | number | bigint | ObjectIdLike | null | undefined
+type LockName = string | number | bigint | ObjectIdLike | null | undefined
 
 /**
  * One name, such as `cart:7`, or a list of up to 100. An integer is the same as its decimal digits, and an ObjectId as its hex
  * digits. `null` and `undefined` name nothing.
  */
-export type SerializeBy = Name | readonly Name[]
+export type SerializeBy = LockName | readonly LockName[]
 
 /** Returns the result of `digestsOf`. It is a function, so that the replay of a finished key calls no code of the application. */
 export type NameSource = () => readonly string[] | Promise<readonly string[]>
@@ -27,7 +27,7 @@ export type NameSource = () => readonly string[] | Promise<readonly string[]>
 /** Each name takes an entry of PostgreSQL's lock table, which all sessions share. */
 const NAMES_MAX = 100
 
-const turns = /* @__PURE__ */ new Lazy(() => import('./turn.ts'))
+const turns = /* @__PURE__ */ new Lazy(() => import('../transaction/turn.ts'))
 
 /** @throws {TypeError} A wrong name is not skipped, because the work would then run beside the others. */
 export function digestsOf(given: unknown): readonly string[] {

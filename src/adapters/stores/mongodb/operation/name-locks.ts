@@ -13,8 +13,9 @@ import { endByVerdict } from '../../../../domain/transaction/early-end.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import { failureOf } from '../connection/classify.ts'
 import { Session } from '../connection/start-commit-abort.ts'
-import { insertClaims, ReadConflicts } from '../contention/read-conflicts.ts'
-import type { MongoHooks } from './transaction.ts'
+import type { MongoHooks } from '../transaction/transaction.ts'
+import { OPERATIONS } from './documents.ts'
+import { insertClaims } from './take-key.ts'
 
 export function takingNames<Verdict extends AnyVerdict, Record>(
   database: MongoDatabase,
@@ -45,9 +46,8 @@ export function takingNames<Verdict extends AnyVerdict, Record>(
     async ask(session) {
       const verdict = await hooks.ask(session)
       if (names.areHeld !== true || endByVerdict(verdict) !== undefined) return verdict
-      const claims = new ReadConflicts(database)
-      await claims.take(names.digests, session)
-      await claims.remove(session)
+      await insertClaims(database, names.digests, session)
+      await database.collection(OPERATIONS).deleteMany({ _id: { $in: [...names.digests] } }, { session })
       return verdict
     },
     async ended(isCommitted) {
