@@ -3,7 +3,14 @@ import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type LiveOnce, rejected, type SerializeBy, type TransactionOptions } from '../../../src/index.ts'
+import {
+  createOnce,
+  type LiveOnce,
+  type Operation,
+  rejected,
+  type SerializeBy,
+  type TransactionOptions,
+} from '../../../src/index.ts'
 import { migratedDatabase } from '../../support/database.ts'
 import { Latch } from '../../support/http/latch.ts'
 
@@ -15,9 +22,9 @@ export interface Wallets<Tx> {
   close(): Promise<void>
 }
 
-export const operation = (key: string = randomUUID()) => ({ scope: 'bets', key, payload: null })
+export const operation = (key: string = randomUUID()): Operation => ({ scope: 'bets', key, payload: null })
 const upTo = (count: number) => Array.from({ length: count }, (_, n) => n)
-export const sorted = (counts: readonly unknown[]) => counts.map(Number).sort((a, b) => a - b)
+export const sorted = (counts: readonly unknown[]): number[] => counts.map(Number).sort((a, b) => a - b)
 const PATIENT = { waitMs: 120_000, attemptsMax: 1 } as const
 
 /** Starts a work that keeps its names until the returned function is called. */
