@@ -20,6 +20,7 @@ const BY_NAME: Readonly<Record<string, string>> = {
   mode: 'canonical',
   fingerprintMode: 'canonical',
   tickIds: '[]',
+  locks: '{}',
   'lost.accept to': '2026-03-01',
   'lost.doubt_starts jobs': '{}',
   'lost.raise calls': '[]',
