@@ -69,6 +69,8 @@ create index inbox_quarantine_mark on :schema.inbox_quarantine (mark_id);
 
 create trigger inbox_copy_body before insert on :schema.inbox_quarantine for each row when (octet_length(new.body) = 0) execute function :schema.inbox_copy_body();
 
+create trigger inbox_free_key after delete on :schema.inbox_quarantine for each row when (old.ordering_key is not null) execute function :schema.inbox_free_key();
+
 -- From 0003_inbox.sql
 -- Highest version seen of each entity, per consumer (R35).
 create table :schema.inbox_version (
@@ -122,7 +124,8 @@ create table :schema.inbox_waiting (
   body_id uuid,
   constraint inbox_waiting_pkey primary key (id),
   constraint inbox_waiting_attempts check (attempts >= 0),
-  constraint inbox_waiting_reason check (reason = any (array['failed'::text, 'no-handler'::text, 'behind'::text, 'claimed'::text, 'redriven'::text]))
+  -- `quarantined`: the message is in inbox_quarantine, and this row keeps its place in its key. It sleeps until a person decides.
+  constraint inbox_waiting_reason check (reason = any (array['failed'::text, 'no-handler'::text, 'behind'::text, 'claimed'::text, 'redriven'::text, 'quarantined'::text])) not valid
 );
 
 -- From 0003_inbox.sql

@@ -204,6 +204,11 @@ function Rows({ filter, after, isPlaced }: RowsProps) {
                   (filter.kind ?? filter.topic) === undefined && ['What', ({ name }) => <Name text={name} />],
                   money.some(({ label }) => label) && ['Order', ({ id }) => <OrderOf money={money} id={id} />],
                   filter.cause === undefined && ['Cause', ({ cause }) => causeOf(cause, of)],
+                  items.some(({ waitingBehind }) => waitingBehind !== undefined) && [
+                    'Waiting behind',
+                    ({ waitingBehind }) => (waitingBehind === undefined ? '' : number(waitingBehind)),
+                    'number',
+                  ],
                   ['Since', ({ sinceMs }) => <Time atMs={sinceMs} />, 'tight'],
                   ['Last error', (item) => <span class="muted">{visible(placedError(item))}</span>, 'wide'],
                   ['Actions', (item) => <RowActs filter={filter} item={item} />, 'actions'],

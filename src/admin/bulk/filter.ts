@@ -126,7 +126,8 @@ export function selectionOf(act: Purpose, filter: BulkFilter, reason: string): S
     (consumer === undefined || row.consumer === consumer) &&
     (messageIds?.has(row.messageId ?? row.id) ?? true)
   const takes = (shelf: Shelf, row: BulkRow): boolean => {
-    if (!isMeant(row)) return false
+    // Such a row only keeps the place of an entry of the quarantine.
+    if (!isMeant(row) || (shelf === 'inboxWaiting' && row.reason === 'quarantined')) return false
     // A discard that died half way has replaced the cause and the time of such a message.
     if (isWaiting && act === 'discard' && row.lastError === setAsideError(reason)) return true
     if (isWaiting && shelf.endsWith('Quarantine')) return false

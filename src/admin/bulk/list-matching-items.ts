@@ -58,7 +58,8 @@ export async function matching<Tx>(
     if (after === undefined || found.length > limit) break
   }
   const end = found.length > limit ? found[limit - 1]?.position : after
-  const items = found.slice(0, limit).map(itemOf)
+  const shown = found.slice(0, limit).map(itemOf)
+  const items = shelf === 'outboxQuarantine' ? await withWaitingBehind(engine, shown) : shown
   if (end === undefined) return { items }
   if (jobs && filter.kind === undefined && options.after === undefined) {
     const kinds = new Set((await engine.store.jobs.overdue()).map(({ kind }) => kind))
@@ -66,6 +67,13 @@ export async function matching<Tx>(
   }
   const isFirstOfAll = filter.of === 'inbox' && filter.consumer === undefined && options.after === undefined
   return { items, after: afterOf(shelf, end), ...(isFirstOfAll && { consumers: await consumersOn(engine, shelf) }) }
+}
+
+async function withWaitingBehind<Tx>({ store }: Engine<Tx>, items: readonly BulkItem[]): Promise<BulkItem[]> {
+  const ids = items.map(({ id }) => id)
+  const views = ids.length === 0 ? [] : await store.outbox.quarantined(ids.length, ids)
+  const counts = new Map(views.map(({ id, waitingBehind }) => [id, waitingBehind]))
+  return items.map((item) => ({ ...item, waitingBehind: counts.get(item.id) }))
 }
 
 async function consumersOn<Tx>({ store }: Engine<Tx>, shelf: Shelf): Promise<string[] | undefined> {

@@ -44,7 +44,8 @@ export async function workLeft<Tx>(engine: Engine<Tx>, own: Own, pastTicksMs: nu
     const waiting = await store.inbox.listWaiting({ consumer: consumerOf(name), limit: MESSAGES_MAX })
     // The later messages of a key wait for its first one.
     const firsts = new Map(waiting.toReversed().map((message) => [message.orderingKey ?? message, message]))
-    for (const { reason, dueAt } of firsts.values()) if (reason !== 'no-handler') messagesAtMs.push(dueAt.getTime())
+    for (const { reason, dueAt } of firsts.values())
+      if (reason !== 'no-handler' && reason !== 'quarantined') messagesAtMs.push(dueAt.getTime())
   }
   const jobs = await nextJobs(
     store,

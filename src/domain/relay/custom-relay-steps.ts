@@ -77,7 +77,7 @@ interface Claimed {
   deleted?: ReadonlySet<string>
 }
 
-export function makeSteps(store: OutboxStore, ring: KeyRing | undefined): RelaySteps {
+export function makeSteps(store: OutboxStore, ring: KeyRing | undefined, stopsKey: boolean): RelaySteps {
   const owner = randomUUID()
   const lanes = new Map<number, Claimed>()
 
@@ -156,11 +156,11 @@ export function makeSteps(store: OutboxStore, ring: KeyRing | undefined): RelayS
       claimed.deleted = new Set(deleted.map((row) => row.id))
       const messages: OutgoingMessage[] = []
       for (const row of batch) {
+        if (isBehind(row) && !isAtMostOnce(row)) continue
         const message = isAtMostOnce(row) ? toOutgoingOnce(row) : toOutgoing(row)
         if (typeof message === 'string') {
-          await store.quarantine(lease, leaseMs, [
-            { seq: row.seq, reason: 'undecodable', error: message, stopsKey: false },
-          ])
+          await store.quarantine(lease, leaseMs, [{ seq: row.seq, reason: 'undecodable', error: message, stopsKey }])
+          if (stopsKey && row.orderingKey !== null && !isBehind(row)) stopped.set(row.orderingKey, row.seq)
           continue
         }
         if (!isAtMostOnce(row)) rows.set(row.id, row)

@@ -128,15 +128,19 @@ function outboxTable({ outbox }: Entries): Table {
     title: 'Messages that could not be published (outbox)',
     next: [quarantineStep('outbox')],
     columns: ['ID', 'SINCE', 'TOPIC', 'BLOCKS ITS KEY', 'REASON', 'LAST ERROR'],
-    rows: outbox.map(({ id, quarantinedAtMs, topic, reason, lastError, stopsKey }) => [
+    rows: outbox.map(({ id, quarantinedAtMs, topic, reason, lastError, stopsKey, waitingBehind }) => [
       id,
       new Date(quarantinedAtMs).toISOString(),
       topic,
-      stopsKey ? 'yes' : 'no',
+      stopsKey ? blockText(waitingBehind) : 'no',
       reason,
       lastError ?? '-',
     ]),
   }
+}
+
+function blockText(waitingBehind: number | undefined): string {
+  return waitingBehind === undefined ? 'yes' : `yes, ${waitingBehind} waiting`
 }
 
 const EXPIRED_MESSAGE: NextStep = [
@@ -147,16 +151,29 @@ function inboxTable({ inbox }: Entries): Table {
   return {
     title: 'Messages that a consumer could not process (inbox)',
     next: [quarantineStep('inbox'), ...(inbox.some(({ reason }) => reason === 'expired') ? [EXPIRED_MESSAGE] : [])],
-    columns: ['ID', 'SINCE', 'CONSUMER', 'TOPIC', 'MESSAGE ID', 'REASON', 'ORDERING KEY', 'LAST ERROR'],
-    rows: inbox.map(({ id, quarantinedAt, consumer, topic, messageId, reason, orderingKey, lastError }) => [
-      id,
-      quarantinedAt.toISOString(),
-      consumer,
-      topic,
-      messageId ?? '-',
-      reason,
-      orderingKey,
-      lastError ?? '-',
-    ]),
+    columns: [
+      'ID',
+      'SINCE',
+      'CONSUMER',
+      'TOPIC',
+      'MESSAGE ID',
+      'REASON',
+      'ORDERING KEY',
+      'BLOCKS ITS KEY',
+      'LAST ERROR',
+    ],
+    rows: inbox.map(
+      ({ id, quarantinedAt, consumer, topic, messageId, reason, orderingKey, waitingBehind, lastError }) => [
+        id,
+        quarantinedAt.toISOString(),
+        consumer,
+        topic,
+        messageId ?? '-',
+        reason,
+        orderingKey,
+        waitingBehind === undefined ? orderingKey && 'no' : blockText(waitingBehind),
+        lastError ?? '-',
+      ],
+    ),
   }
 }

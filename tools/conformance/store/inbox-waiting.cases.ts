@@ -247,7 +247,7 @@ const cases: readonly StoreCase[] = [
     name: 'I8: a row that is set aside does not hold back its key, and gets its place back when its type is handled',
     run: (harness) =>
       withInbox(harness, async ({ inbox, claimDue, verdictOn }) => {
-        if (inbox.setAside === undefined) skip('the store has no setAside')
+        if (inbox.setAside === undefined || inbox.putBack === undefined) skip('the store has no setAside')
         const [packed, labelled, paid] = [markOf(), markOf(), markOf()]
         const of = (type: string) => deliveryOf({ orderingKey: 'order-1', type })
         await inbox.wait([waitingOf(packed, { delivery: of('packed'), reason: 'no-handler' })])
@@ -263,9 +263,9 @@ const cases: readonly StoreCase[] = [
         const claimed = single(await heads('paid'))
         assert.equal(claimed.mark.messageId, paid.messageId)
         await inbox.release([claimed.claim], 0)
-        await inbox.setAside(CONSUMER, ['paid', 'packed'])
+        await inbox.putBack(CONSUMER, ['paid', 'packed'])
         assert.deepEqual(idsOf(await heads('paid', 'packed')), [packed.messageId])
-        await inbox.setAside(CONSUMER, undefined)
+        await inbox.putBack(CONSUMER, undefined)
         assert.equal(await verdictOn({ mark: labelled, stopKey: 'order-1' }), 'behind')
       }),
   },

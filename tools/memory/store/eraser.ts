@@ -44,7 +44,9 @@ export function memoryEraser({ jobs, outbox, inbox, progress }: Parts, audit: Au
       case 'history':
         return outbox.history.filter(({ encoding }) => encoding !== 'erased').map((row) => sentMessage(row, false))
       case 'waiting':
-        return [...inbox.waiting.values()].map((row) => receivedMessage(row, row.mark.messageId, false))
+        return [...inbox.waiting.values()]
+          .filter(({ reason }) => reason !== 'quarantined')
+          .map((row) => receivedMessage(row, row.mark.messageId, false))
       case 'inboxQuarantine':
         return [...inbox.tables.entries.values()].map((entry) => receivedMessage(entry, String(entry.id), true))
       case 'discarded':

@@ -175,9 +175,10 @@ async function inbox(tables: Tables, nowMs: number, stillMs: number): Promise<Ju
   const isHeld = (row: Row) => row.owner !== undefined && row.dueAtMs > nowMs
   const isOld = (row: Row) => nowMs - row.createdAtMs >= stillMs
   const fails = (row: Row) => row.reason === 'failed' && isOld(row)
-  const blocks = (row: Row) => row.reason === 'no-handler' || fails(row)
+  const blocks = (row: Row) => row.reason === 'no-handler' || row.reason === 'quarantined' || fails(row)
   const busy = new Set(rows.filter(isHeld).map(({ mark }) => mark.consumer))
   const stateOf = (row: Row, head: Row): StandstillState | undefined => {
+    if (row.reason === 'quarantined') return undefined
     if (isHeld(row) && !fails(row)) return isOld(row) ? 'handler-hangs' : undefined
     if (row.reason === 'no-handler') return row.reason
     if (row.reason !== 'failed' && blocks(head)) return 'key-stopped'

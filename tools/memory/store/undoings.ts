@@ -50,20 +50,28 @@ export function isSameKey(one: PendingRow, other: PendingRow): boolean {
 
 type Quarantined = Readonly<{ id: number; mark: NewQuarantine['mark']; delivery: NewQuarantine['delivery'] }>
 
+type Waiting = Readonly<{ reason: string; attempts: number; owner: string | undefined }>
+
 export interface InboxTables {
   readonly marks: Map<string, unknown>
-  readonly waiting: Map<string, Readonly<{ reason: string; attempts: number; owner: string | undefined }>>
+  readonly waiting: Map<string, Waiting>
   readonly entries: Map<number, Quarantined>
 }
 
-export function inboxRedriven({ marks, waiting, entries }: InboxTables, entry: Quarantined): Undoing {
+/** @param stopping - The row by which the message stopped its key. */
+export function inboxRedriven(
+  { marks, waiting, entries }: InboxTables,
+  entry: Quarantined,
+  stopping?: Waiting,
+): Undoing {
   const { id } = entry.mark
   const [mark, row] = [marks.get(id), waiting.get(id)]
   return () => {
     const isUntouched = row?.reason === 'redriven' && row.attempts === 0 && row.owner === undefined
     if (!isUntouched || waiting.get(id) !== row || marks.get(id) !== mark) return 'consumed'
     return () => {
-      waiting.delete(id)
+      if (stopping === undefined) waiting.delete(id)
+      else waiting.set(id, stopping)
       entries.set(entry.id, entry)
     }
   }

@@ -78,15 +78,19 @@ export interface HoldingDocuments {
   notDue(consumer: string, nowMs: number, limit: number): Promise<readonly Read<WaitingDocument>[]>
   /**
    * `consumer = @consumer AND shelf IN ('no-handler', 'blocked') AND reason = 'no-handler' AND owner = null AND orderingKey != null
-   * AND (type IN @handled ? key = null : key != null OR shelf = 'blocked')`, in any order. Undefined: every type is handled.
+   * AND …`, in any order. To set aside: `type NOT IN @handled AND (key != null OR shelf = 'blocked')`. To put back:
+   * `type IN @handled AND key = null`. Undefined: every type is handled.
    */
   misplaced?(
+    move: 'setAside' | 'putBack',
     consumer: string,
     handled: readonly string[] | undefined,
     limit: number,
   ): Promise<readonly Read<WaitingDocument>[]>
   /** For each of the keys that has rows, the one with the lowest or the highest `seq`; in any order. */
   endsOf(keys: readonly string[], end: 'first' | 'last'): Promise<readonly Read<WaitingDocument>[]>
+  /** `COUNT(*) WHERE key = @key AND seq > @seq` */
+  countAfter(key: string, seq: number): Promise<number>
   /** `key = @key ORDER BY seq`. Only a store with batches needs it. */
   firstOf?(key: string, limit: number): Promise<readonly Read<WaitingDocument>[]>
   /** `consumer = @consumer ORDER BY seq`; of all consumers if it is undefined. */

@@ -48,15 +48,16 @@ export interface HeldMessage {
  * - `ready`, `no-handler`: without an owner.
  * - `claimed`: it has an owner, or it is leaving.
  * - `blocked`: a poll found an earlier row of its key. Polls skip it until that row leaves.
+ * - `quarantined`: it only stops its key. Polls never read it.
  */
-export type Shelf = 'ready' | 'no-handler' | 'claimed' | 'blocked'
+export type Shelf = 'ready' | 'no-handler' | 'claimed' | 'blocked' | 'quarantined'
 
 /** A waiting row. Its id is that of the mark. */
 export interface WaitingDocument extends HeldMessage {
   readonly messageId: string
   /** Order of arrival. It is higher than that of each row of its key that was stored before. */
   readonly seq: number
-  /** A hash of consumer and ordering key. Null without an ordering key, and while the row is set aside or leaving. */
+  /** A hash of consumer and ordering key. Null without an ordering key, and while the row is set aside or leaving that key. */
   readonly key: string | null
   readonly shelf: Shelf
   readonly reason: WaitingReason
@@ -65,7 +66,12 @@ export interface WaitingDocument extends HeldMessage {
   readonly owner: string | null
   readonly override: boolean
   /** The row is settled. Any process may finish the move: into quarantine if `reason` is set, otherwise away. */
-  readonly leaving: { readonly key: string | null; readonly reason: InboxQuarantineReason | null } | null
+  readonly leaving: {
+    readonly key: string | null
+    readonly reason: InboxQuarantineReason | null
+    /** The quarantine gets a copy, and the row stays. */
+    readonly stopsKey?: boolean
+  } | null
 }
 
 /** A quarantined message. Its id is a number of 16 digits that rises with time, so ids sort as texts. */

@@ -94,7 +94,7 @@ export function keyOf(consumer: string, orderingKey: string): string {
 /** The shelf of a row that is not blocked. */
 export function shelfOf({ owner, reason }: Pick<WaitingDocument, 'owner' | 'reason'>): Shelf {
   if (owner !== null) return 'claimed'
-  return reason === 'no-handler' ? 'no-handler' : 'ready'
+  return reason === 'no-handler' || reason === 'quarantined' ? reason : 'ready'
 }
 
 export function withEvent(history: readonly object[], atMs: number, event: object): readonly object[] {

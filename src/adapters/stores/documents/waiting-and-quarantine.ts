@@ -34,7 +34,7 @@ import { fewAtATime } from './bounded-concurrency.ts'
 import { contended, HeldMessages, TURNS_MAX } from './chunked-message-storage.ts'
 import { DueClaims } from './claim-due-messages.ts'
 import type { HoldingDocuments } from './compare-and-set-interface.ts'
-import type { WaitingDocument } from './documents.ts'
+import type { QuarantineDocument, WaitingDocument } from './documents.ts'
 import { ID_DIGITS, QuarantineEntries, type WholeEntry } from './quarantine.ts'
 import {
   base64,
@@ -91,7 +91,8 @@ export class Holding {
       const isOther = first !== undefined && first.id !== mark.id
       // Rows that two processes stored at once may have one `seq`. Polls take both, so neither is behind.
       const own = isOther && claim !== undefined ? await this.#documents.get('waiting', mark.id) : undefined
-      answers.push(isOther && (own === undefined || first.seq < own.seq))
+      // Only an attempt at the row of a quarantined message can free its key, so a copy of that message waits too.
+      answers.push(first?.reason === 'quarantined' || (isOther && (own === undefined || first.seq < own.seq)))
     }
     return answers
   }
@@ -214,7 +215,7 @@ export class Holding {
   }
 
   async quarantine(rows: readonly NewQuarantine[]): Promise<void> {
-    for (const { mark, delivery, reason, attempts, error = null, redelivered } of rows) {
+    for (const { mark, delivery, reason, attempts, error = null, redelivered, stopsKey } of rows) {
       const nowMs = await this.#documents.nowMs()
       const history = withEvent([], nowMs, {
         attempt: attempts,
@@ -224,6 +225,12 @@ export class Holding {
       })
       const state = { reason, attempts, history, lastError: error, receivedAtMs: nowMs, quarantinedAtMs: nowMs }
       const entry = { ...toMessage(mark, delivery), ...state, markId: mark.id, messageId: mark.messageId ?? null }
+      // The row comes first, because an entry lets a redelivery be acknowledged.
+      if (stopsKey === true && delivery.orderingKey !== undefined) {
+        const named = { ...mark, messageId: mark.messageId ?? '' }
+        const stopping = { reason: 'quarantined', attempts, dueAtMs: nowMs, lastError: error } as const
+        if (await this.#isUnknown(named, entry)) await this.#rows.add([newRow(named, delivery, nowMs, stopping)])
+      }
       await this.#entries.add(entry, mark.messageId !== undefined || redelivered ? {} : undefined)
     }
   }
@@ -237,20 +244,29 @@ export class Holding {
   async discardQuarantined(ids: readonly string[], by: Act): Promise<readonly string[]> {
     const discarded: string[] = []
     const discard = async (entry: WholeEntry) => {
-      if (await this.#endRedrive(entry, await this.#rows.staying(entry.markId))) return false
+      const row = await this.#rows.staying(entry.markId)
+      if (await this.#endRedrive(entry, row)) return false
       const act = await this.#entries.begin(entry, { ...by, name: 'inbox.discard', override: false })
-      return act && (await this.#entries.end(entry.id, act))
+      if (act === undefined) return undefined
+      if (row !== undefined) await this.#rows.leave(row.id, isStopping(entry))
+      return await this.#entries.end(entry.id, act)
     }
     for (const id of ids) if (await this.#onEntry(id, false, discard)) discarded.push(id)
     return discarded
   }
 
-  async setAside(consumer: string, handled: readonly string[] | undefined, id?: string): Promise<void> {
+  async setAside(consumer: string, handled: readonly string[], id?: string): Promise<void> {
     const rows = await (id === undefined
-      ? (this.#documents.misplaced?.(consumer, handled, PAGE) ?? [])
+      ? (this.#documents.misplaced?.('setAside', consumer, handled, PAGE) ?? [])
       : this.#documents.get('waiting', id).then((row) => (row === undefined ? [] : [row])))
-    await fewAtATime(rows, (row) => this.#rows.setAside(row, handled?.includes(row.type ?? '') === false))
+    await fewAtATime(rows, (row) => this.#rows.setAside(row, !handled.includes(row.type ?? '')))
     if (rows.length === PAGE) await this.setAside(consumer, handled)
+  }
+
+  async putBack(consumer: string, handled: readonly string[] | undefined): Promise<void> {
+    const rows = (await this.#documents.misplaced?.('putBack', consumer, handled, PAGE)) ?? []
+    await fewAtATime(rows, (row) => this.#rows.setAside(row, false))
+    if (rows.length === PAGE) await this.putBack(consumer, handled)
   }
 
   async hasten(consumer: string, ids?: readonly string[]): Promise<number> {
@@ -278,12 +294,27 @@ export class Holding {
 
   async listQuarantine(page: Parameter<'listQuarantine'>[0]): Promise<readonly InboxQuarantineEntry[]> {
     const entries = await this.#documents.quarantined({ ...page, after: page.after?.padStart(ID_DIGITS, '0') })
-    return entries.map(toQuarantineEntry)
+    return await fewAtATime(entries, async (entry) => ({
+      ...toQuarantineEntry(entry),
+      waitingBehind: await this.#waitingBehind(entry),
+    }))
   }
 
   async readQuarantined(id: string): Promise<KeptDelivery | undefined> {
     const entry = await this.#messages.read('quarantine', id)
     return entry && toDelivery(entry)
+  }
+
+  async #waitingBehind(entry: QuarantineDocument): Promise<number | undefined> {
+    const row = entry.orderingKey === null ? undefined : await this.#documents.get('waiting', entry.markId)
+    if (row === undefined || row.key === null || !isStopping(entry)(row)) return undefined
+    return await this.#documents.countAfter(row.key, row.seq)
+  }
+
+  /** Whether the message was neither applied nor quarantined before. */
+  async #isUnknown(mark: InboxMark, { fingerprint }: Pick<QuarantineDocument, 'fingerprint'>): Promise<boolean> {
+    const twins = await this.#documents.quarantined({ markId: mark.id, fingerprint, limit: 1 })
+    return twins.length === 0 && (await this.#verdictOn(mark)) === 'new'
   }
 
   /** Changes the row of a claim that is still the newest. */
@@ -316,21 +347,26 @@ export class Holding {
     // A message that fails again before its redrive has ended returns to the same entry.
     if (oncePerReason && entry.history.some(isRedriveFor(reason))) return 'absent'
     const there = await this.#rows.staying(markId)
-    if (there !== undefined) return (await this.#endRedrive(entry, there)) ? 'redriven' : 'waiting'
+    if (there !== undefined && !isStopping(entry)(there))
+      return (await this.#endRedrive(entry, there)) ? 'redriven' : 'waiting'
     const act = await this.#entries.begin(entry, { name: 'inbox.redrive', actor, reason, override }, oncePerReason)
     if (act === undefined) return undefined
     const nowMs = await this.#documents.nowMs()
     const history = withEvent(entry.history, nowMs, { event: 'redriven', by: actor, reason, override })
     const state = { reason: 'redriven', attempts: 0, dueAtMs: nowMs, override, history, lastError } as const
-    const [added] = await this.#rows.add([newRow(toMark(markId, messageId, entry), toDelivery(entry), nowMs, state)])
-    if (added === 'mismatch') return 'waiting'
+    if (there === undefined) {
+      const [added] = await this.#rows.add([newRow(toMark(markId, messageId, entry), toDelivery(entry), nowMs, state)])
+      if (added === 'mismatch') return 'waiting'
+    } else if (!(await this.#documents.patch('waiting', markId, there.version, { ...state, shelf: 'ready' }))) {
+      return undefined
+    }
     await this.#entries.end(entry.id, act)
     return 'redriven'
   }
 
   /** Ends a redrive that has stored its row and left its entry. False if there is no such redrive. */
   async #endRedrive({ id, act, fingerprint }: WholeEntry, row: Row | undefined): Promise<boolean> {
-    if (act?.name !== 'inbox.redrive' || row?.fingerprint !== fingerprint) return false
+    if (act?.name !== 'inbox.redrive' || row?.fingerprint !== fingerprint || row.reason === 'quarantined') return false
     await this.#entries.end(id, act)
     return true
   }
@@ -344,6 +380,11 @@ function newRow(
 ): NewRow {
   const fresh = { owner: null, override: false, lastError: null, history: [], receivedAtMs: nowMs }
   return { ...toMessage(mark, delivery), id: mark.id, messageId: mark.messageId, ...fresh, ...state }
+}
+
+/** Accepts the row by which the message of this entry stops its key. */
+function isStopping({ fingerprint }: QuarantineDocument): (row: Row) => boolean {
+  return (row) => row.reason === 'quarantined' && row.fingerprint === fingerprint
 }
 
 function isHeldBy(claim: WaitingClaim): (row: Row) => boolean {

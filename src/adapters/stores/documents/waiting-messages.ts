@@ -3,12 +3,12 @@
  *
  * A row leaves in steps. The first marks it as `leaving`, which is the decision and the fence. Then it is copied to the
  * quarantine, the next row of its key is unblocked, and it is removed. Each later step may be repeated, so after a crash
- * a poll finishes the move when the lease is over.
+ * a poll finishes the move when the lease is over. A row that stops its key stays after the copy, on the shelf `quarantined`.
  *
  * @module
  */
 
-import type { InboxQuarantineReason, WaitingClaim } from '../../../contracts/store/inbox/inbox-store.ts'
+import type { QuarantineCause, WaitingClaim } from '../../../contracts/store/inbox/inbox-store.ts'
 import { summaryIn } from '../../../domain/stored/failure-text.ts'
 import { storedAttempts } from '../kit/claimed-attempts.ts'
 import { contended, type HeldMessages, TURNS_MAX } from './chunked-message-storage.ts'
@@ -21,9 +21,7 @@ export type Row = Read<WaitingDocument>
 export type NewRow = Omit<WaitingDocument, 'seq' | 'key' | 'shelf' | 'leaving'> & Content
 export type Added = 'waiting' | 'stored' | 'mismatch'
 
-export interface Why {
-  readonly reason: InboxQuarantineReason
-  readonly error?: string | undefined
+export interface Why extends QuarantineCause {
   readonly attempts: number
 }
 
@@ -53,7 +51,7 @@ export class WaitingRows {
         seq,
         key,
         leaving: null,
-        shelf: before !== undefined && row.owner === null ? 'blocked' : shelfOf(row),
+        shelf: before !== undefined && row.owner === null && row.reason !== 'quarantined' ? 'blocked' : shelfOf(row),
       }
     })
     // A repeat is rare, so its missing rows get copies.
@@ -80,7 +78,7 @@ export class WaitingRows {
     const row = await this.#documents.get('waiting', id)
     if (row === undefined || row.leaving === null) return row
     await this.finish(row)
-    return undefined
+    return row.leaving.stopsKey === true ? await this.staying(id) : undefined
   }
 
   /** By key. */
@@ -147,7 +145,7 @@ export class WaitingRows {
 
   /** The steps after the decision that a row leaves. */
   async finish(row: Row): Promise<void> {
-    const { key = null, reason = null } = row.leaving ?? {}
+    const { key = null, reason = null, stopsKey = false } = row.leaving ?? {}
     // A row that has lost its shared body was copied before that.
     const whole = reason === null ? undefined : await this.#messages.read('waiting', row.id)
     if (reason !== null && whole !== undefined) {
@@ -157,6 +155,11 @@ export class WaitingRows {
       const message = toMessage(toMark(id, messageId, whole), toDelivery(whole))
       // A twin may be the entry that this row was redriven from. Without its act, that redrive does not remove it.
       await this.#entries.add({ ...message, ...state, markId: id, messageId, receivedAtMs }, { ...state, act: null })
+    }
+    if (stopsKey && whole !== undefined) {
+      const stopping = { leaving: null, owner: null, reason: 'quarantined', shelf: 'quarantined' } as const
+      await this.#documents.patch('waiting', row.id, row.version, stopping)
+      return
     }
     await this.#unblockFirst(key)
     await this.#messages.remove('waiting', row)
@@ -168,8 +171,9 @@ export class WaitingRows {
   }
 
   async #leaving(row: Row, why: Why | undefined): Promise<Partial<WaitingDocument>> {
-    const leaving = { key: row.key, reason: why?.reason ?? null }
-    const members = { leaving, key: null, shelf: 'claimed', reason: 'claimed' } as const
+    const stopsKey = why?.stopsKey === true && row.key !== null
+    const leaving = { key: row.key, reason: why?.reason ?? null, ...(stopsKey && { stopsKey }) }
+    const members = { leaving, key: stopsKey ? row.key : null, shelf: 'claimed', reason: 'claimed' } as const
     if (why === undefined) return members
     const error = why.error === undefined ? null : summaryIn(why.error)
     const event = { attempt: why.attempts, event: 'quarantined', reason: why.reason, error }
@@ -178,12 +182,17 @@ export class WaitingRows {
   }
 
   /** Undefined: the row that was in the way has left or changed. */
-  async #verdictOnExisting({ id, fingerprint }: WaitingDocument): Promise<Added | undefined> {
+  async #verdictOnExisting({ id, fingerprint, reason, receivedAtMs }: WaitingDocument): Promise<Added | undefined> {
     const row = await this.staying(id)
     if (row === undefined) return undefined
     if (row.fingerprint !== fingerprint) return 'mismatch'
+    // The copy of a quarantined message gets new attempts in that message's place.
+    const isCopy = row.reason === 'quarantined' && reason !== 'quarantined'
+    const due = { reason: 'behind', shelf: 'ready', attempts: 0, dueAtMs: receivedAtMs } as const
     // The message is acknowledged after this answer, so it must rest on a durable write and not on a read.
-    return (await this.#documents.patch('waiting', id, row.version, { fingerprint })) ? 'stored' : undefined
+    return (await this.#documents.patch('waiting', id, row.version, isCopy ? due : { fingerprint }))
+      ? 'stored'
+      : undefined
   }
 }
 

@@ -33,6 +33,8 @@ export interface BulkRow {
   readonly lastError: string | null
   /** The file and line of the last error. Set by `once.admin`. */
   readonly place?: string | undefined
+  /** Of a quarantined message that stops its ordering key: the later messages that wait for it. Set by `once.admin`. */
+  readonly waitingBehind?: number | undefined
   /** When it was quarantined, or else created. */
   readonly sinceMs: number
   /** Of an operation, for `ifVersion`. */

@@ -198,6 +198,8 @@ export interface QuarantinedView {
   readonly reason: QuarantineReason
   readonly lastError: string | null
   readonly stopsKey: boolean
+  /** With `stopsKey`: the number of later messages that a relay has parked for it. */
+  readonly waitingBehind?: number | undefined
   /** JSON: earlier attempts and errors. */
   readonly history: string
   readonly createdAtMs: number

@@ -93,7 +93,7 @@ function isBlockedByOne(result: AttemptResult, losses: number): boolean {
   )
 }
 
-/** Removes messages with unreadable bodies. Otherwise runs the two halves. */
+/** Removes messages with unreadable bodies, each after the earlier ones of its key. Otherwise runs the two halves. */
 async function split<Tx>(
   host: BatchHost<Tx>,
   batch: readonly Envelope[],
@@ -101,16 +101,22 @@ async function split<Tx>(
   into: Dispositions,
 ): Promise<void> {
   host.events.split(batch, error)
-  const readable: Envelope[] = []
+  const [before, unreadable, after]: [Envelope[], Envelope[], Envelope[]] = [[], [], []]
+  const keys = new Set<string | undefined>()
   for (const envelope of batch) {
+    const { key, delivery, message } = envelope
     // Only the gate sees a message that an earlier half has stored. (I8)
-    envelope.marksFirst ||= envelope.key !== undefined && envelope.delivery !== undefined
-    const { undecodable } = envelope.message
-    if (undecodable === undefined) readable.push(envelope)
-    else into.set(envelope, await host.fallback.settle(envelope, { kind: 'failed', error: undecodable }))
+    envelope.marksFirst ||= key !== undefined && delivery !== undefined
+    if (keys.has(key)) after.push(envelope)
+    else if (message.undecodable === undefined) before.push(envelope)
+    else unreadable.push(envelope)
+    if (key !== undefined && message.undecodable !== undefined) keys.add(key)
   }
-  if (readable.length < batch.length) return await runBatch(host, readable, into)
-  await runHalves(host, batch, into)
+  if (unreadable.length === 0) return await runHalves(host, batch, into)
+  await runBatch(host, before, into)
+  for (const envelope of withoutOvertakers(unreadable, before, into))
+    into.set(envelope, await host.fallback.settle(envelope, { kind: 'failed', error: envelope.message.undecodable }))
+  await runBatch(host, withoutOvertakers(after, unreadable, into), into)
 }
 
 async function runHalves<Tx>(host: BatchHost<Tx>, batch: readonly Envelope[], into: Dispositions): Promise<void> {
@@ -118,12 +124,16 @@ async function runHalves<Tx>(host: BatchHost<Tx>, batch: readonly Envelope[], in
   await runInOrder(host, [batch.slice(0, middle), batch.slice(middle)], into)
 }
 
-/** Skips a message if an earlier one of its key is unfinished. That one is only in memory, so the gate cannot see it. (I8) */
 async function runInOrder<Tx>(host: BatchHost<Tx>, parts: readonly Envelope[][], into: Dispositions): Promise<void> {
-  const stoppedKeys = new Set<string | undefined>()
+  const earlier: Envelope[] = []
   for (const part of parts) {
-    const ready = part.filter(({ key }) => key === undefined || !stoppedKeys.has(key))
-    await runBatch(host, ready, into)
-    for (const envelope of ready) if (into.get(envelope)?.kind !== 'done') stoppedKeys.add(envelope.key)
+    await runBatch(host, withoutOvertakers(part, earlier, into), into)
+    earlier.push(...part)
   }
+}
+
+/** Skips a message if an earlier one of its key is unfinished. That one is only in memory, so the gate cannot see it. (I8) */
+function withoutOvertakers(part: readonly Envelope[], earlier: readonly Envelope[], into: Dispositions): Envelope[] {
+  const stoppedKeys = new Set(earlier.filter((envelope) => into.get(envelope)?.kind !== 'done').map(({ key }) => key))
+  return part.filter(({ key }) => key === undefined || !stoppedKeys.has(key))
 }

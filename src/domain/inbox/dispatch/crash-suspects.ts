@@ -80,7 +80,7 @@ export class CrashSuspects<Tx> {
   }
 
   async #runOne(envelope: Envelope): Promise<void> {
-    if (envelope.claim === undefined) {
+    if (envelope.claim === undefined && envelope.refusal === undefined) {
       const answer = await this.#host.claim(envelope)
       if (answer.kind !== 'claimed') return this.#host.finish([envelope], answer)
       this.#queue.setClaim(envelope, answer.claim)

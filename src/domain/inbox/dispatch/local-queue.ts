@@ -99,7 +99,7 @@ export class LocalQueue {
       const envelope = this.#front.pop()
       if (envelope === undefined) break
       if (this.#waitsForKey(envelope)) continue
-      const alone = envelope.claim !== undefined && envelope.joins !== true
+      const alone = envelope.refusal !== undefined || (envelope.claim !== undefined && envelope.joins !== true)
       if (alone && taken.length > 0) {
         this.#front.push(envelope)
         break

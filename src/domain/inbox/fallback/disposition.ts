@@ -6,7 +6,7 @@
 
 /**
  * - `done`: its outcome is committed. Settle it.
- * - `returned`: it goes back to the host of an inbox, which delivers it again. So does the rest of its key, unless `freesKey`.
+ * - `returned`: it goes back to the host of an inbox, which delivers it again. So does the rest of its key.
  * - `again`: try it again after a pause. With `reclaim` its claim is gone, and it needs a new one.
  * - `unavailable`: the store is unavailable. Keep it, unacknowledged.
  * - `stopped`: the consumer has aborted it. Give it back.
@@ -20,7 +20,7 @@ export type Disposition =
 /** The message leaves the dispatcher. */
 export type Finished =
   | { readonly kind: 'done'; readonly outcome: 'applied' | 'duplicate' | 'quarantined' | 'waiting' }
-  | { readonly kind: 'returned'; readonly error: unknown; readonly freesKey?: boolean }
+  | { readonly kind: 'returned'; readonly error: unknown }
 
 export const APPLIED: Finished = { kind: 'done', outcome: 'applied' }
 export const DUPLICATE: Finished = { kind: 'done', outcome: 'duplicate' }

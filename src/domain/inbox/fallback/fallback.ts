@@ -30,7 +30,7 @@ import { afterFailure, afterVerdict, type Decision, type RetryLimits, type WaitD
 import { APPLIED, DEAD_LETTER, type Disposition, DUPLICATE, QUARANTINED, WAITING } from './disposition.ts'
 import type { MessageEvents } from './message-events.ts'
 import { judgeMismatch } from './mismatch.ts'
-import { limitsFor, returned } from './retry-by-host.ts'
+import { isRetriedByHost, limitsFor, returned } from './retry-by-host.ts'
 import { isOutage } from './schema-registry-outage.ts'
 
 /**
@@ -43,6 +43,9 @@ export type NotApplied =
 export interface FallbackSettings extends RetryLimits {
   /** Only waiting messages of these types hold back their keys; undefined if all do. */
   readonly holdingTypes?: readonly string[] | undefined
+  readonly stopKeyOnQuarantine: boolean
+  readonly otherTypes: string
+  readonly handlerFor: (type: string) => unknown
   /** A message that waits for another one is due again after this time. */
   readonly pollMs: number
   readonly secrets?: FingerprintSecrets | undefined
@@ -94,10 +97,6 @@ export class Fallback<Tx> {
   async waitTogether(envelopes: readonly Envelope[], into: Map<Envelope, Disposition>): Promise<void> {
     const wait = { kind: 'wait', reason: 'behind', dueInMs: 0 } as const
     if (envelopes[0]?.claim !== undefined) return await this.#releaseTogether(envelopes, into)
-    if (this.#settings.whenFailed === 'throw') {
-      for (const envelope of envelopes) into.set(envelope, await this.#wait(envelope, wait))
-      return
-    }
     try {
       const results = await this.#store.wait(envelopes.map((envelope) => waitingRow(envelope, wait)))
       for (const [index, envelope] of envelopes.entries()) {
@@ -335,10 +334,10 @@ export class Fallback<Tx> {
   }
 
   async #wait(envelope: Envelope, wait: WaitDecision, error?: unknown): Promise<Disposition> {
-    const { whenFailed, holdingTypes } = this.#settings
+    const { holdingTypes } = this.#settings
     const freesKey = wait.reason === 'no-handler' && holdingTypes !== undefined && envelope.key !== undefined
     if (envelope.claim === undefined) {
-      if (whenFailed === 'throw') return returned(envelope, wait, error, freesKey)
+      if (isRetriedByHost(envelope, this.#settings)) return returned(envelope, wait, error)
       const [result] = await this.#store.wait([waitingRow(envelope, wait, this.#toStore(error))])
       if (result === 'mismatch') return await this.#verdict(envelope, result)
       if (result === 'stored') this.#events.cameAgain(envelope, 'busy')
@@ -360,7 +359,8 @@ export class Fallback<Tx> {
     cause?: string | Difference,
   ): Promise<Disposition> {
     const { mark, message, claim } = envelope
-    const why = { reason, error: (typeof cause === 'object' ? cause.text : cause) ?? this.#toStore(error) }
+    const stopsKey = this.#stopsKey(envelope, reason)
+    const why = { reason, stopsKey, error: (typeof cause === 'object' ? cause.text : cause) ?? this.#toStore(error) }
     const attempts = claim?.attempts ?? (reason === 'exhausted' || error !== undefined ? message.attempt : 0)
     if (claim === undefined) {
       const { redelivered } = message
@@ -370,6 +370,14 @@ export class Fallback<Tx> {
     }
     this.#events.quarantined(envelope, reason, attempts, error, cause)
     return QUARANTINED
+  }
+
+  /** With the other reasons, the handler or a mark has decided about the message. (I8) */
+  #stopsKey({ key, message }: Envelope, reason: InboxQuarantineReason): boolean {
+    const { stopKeyOnQuarantine, otherTypes, handlerFor } = this.#settings
+    if (!stopKeyOnQuarantine || key === undefined) return false
+    if (reason === 'refused') return otherTypes === 'quarantine' && handlerFor(message.type) === undefined
+    return reason === 'exhausted' || reason === 'undecodable'
   }
 
   #toStore(error: unknown): string | undefined {
@@ -387,8 +395,8 @@ function waitingRow(envelope: Envelope, { reason, dueInMs }: WaitDecision, error
   return { mark: envelope.mark, delivery: envelope.stored(), reason, attempts, dueInMs, error }
 }
 
-function quarantineRow({ mark, stored, reason, error, delivery }: Refusal, text = error): NewQuarantine {
-  return { mark, delivery: stored, reason, attempts: 0, error: text, redelivered: delivery.redelivered }
+function quarantineRow({ mark, stored, reason, error, delivery, stopsKey }: Refusal, text = error): NewQuarantine {
+  return { mark, delivery: stored, reason, attempts: 0, error: text, redelivered: delivery.redelivered, stopsKey }
 }
 
 /** The codes and words of this package stay as they are, because programs compare them. */

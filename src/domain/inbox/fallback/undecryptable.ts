@@ -15,6 +15,7 @@ const LOCKED_MS = 5_000
 
 export interface UnreadableHost {
   readonly store: Pick<InboxStore<unknown>, 'release' | 'quarantineClaimed'>
+  readonly stopsKey: boolean
   readonly keyMissing: (error: Error) => void
   readonly quarantined: (row: ClaimedWaiting, cause: string) => void
 }
@@ -39,7 +40,10 @@ export async function withoutUnreadable(
   for (const row of rows) {
     const { claim, unreadable: error } = row
     if (error === undefined) continue
-    if ((await host.store.quarantineClaimed(claim, { reason: 'undecodable', error })) !== 'fenced') {
+    if (
+      (await host.store.quarantineClaimed(claim, { reason: 'undecodable', error, stopsKey: host.stopsKey })) !==
+      'fenced'
+    ) {
       host.quarantined(row, error)
     }
   }

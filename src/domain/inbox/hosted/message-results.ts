@@ -38,7 +38,7 @@ export class MessageResults implements Outlet {
     this.#receipts.set(delivery, { outcome: 'failed', error: disposition.error })
     const [failed, ...later] = this.#messages.slice(this.#messages.findIndex((one) => one.delivery === delivery))
     const key = keyOf(failed)
-    if (key === undefined || disposition.freesKey === true) return
+    if (key === undefined) return
     const rest = later.flatMap((one) =>
       keyOf(one) === key && !this.#receipts.has(one.delivery) ? (one.delivery ?? []) : [],
     )

@@ -12,10 +12,11 @@ import { callSafely, failureOf } from '../../../shared/safe-callback.ts'
 import { reportersOf } from '../../standstill/connection-warnings.ts'
 import { refuseNesting } from '../../transaction/current-work.ts'
 import { allDecoded, isDecoding } from '../dispatch/pending-decodes.ts'
+import { isRetriedByHost } from '../fallback/retry-by-host.ts'
 import { type Envelope, examine, type Refusal } from '../message/envelope.ts'
 import type { ConsumerHost } from '../options.ts'
 import type { ConsumerSettings } from '../settings.ts'
-import { probeStore } from '../store-checks.ts'
+import { probeStore, sortByHandlers } from '../store-checks.ts'
 import { ConsumerWarnings, consumerPart } from '../warnings.ts'
 import { incoming } from './incoming.ts'
 import { type CallHost, OneCallConsumer } from './one-call-consumer.ts'
@@ -79,8 +80,7 @@ export class InboxShell<Tx> implements Inbox {
   async drain(options?: InboxCallOptions): Promise<void> {
     const signal = await this.#begin('inbox.drain', options)
     const { host, settings } = this.#shared
-    if (settings.holdingTypes !== undefined)
-      await unlessAborted(signal, async () => await host.store.setAside?.(settings.consumer, settings.holdingTypes))
+    if (settings.holdingTypes !== undefined) await unlessAborted(signal, () => sortByHandlers(host.store, settings))
     await new OneCallConsumer(this.#shared).drain(signal)
   }
 
@@ -139,7 +139,7 @@ export class InboxShell<Tx> implements Inbox {
     const ordinaryKeys = new Set<string | undefined>()
     return all.map((examined) => {
       if ('reason' in examined) return examined
-      if (settings.whenFailed === 'throw')
+      if (isRetriedByHost(examined, settings))
         examined.suspect = (examined.delivery?.deliveryCount ?? 0) >= settings.attemptsMax
       if (ordinaryKeys.has(examined.key)) examined.suspect = false
       if (!examined.suspect && examined.key !== undefined) ordinaryKeys.add(examined.key)

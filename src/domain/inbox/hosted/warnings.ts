@@ -61,13 +61,13 @@ export class InboxWarnings {
     return (await store.overdueMarksMs(graceMs)) > MARKS_OVERDUE_MS ? 'expired marks that are not deleted' : undefined
   }
 
-  /** `drain` leaves the others alone: those without a handler, and those after a waiting message of their key. */
+  /** `drain` leaves the others alone: those without a handler or in quarantine, and those after a waiting message of their key. */
   #runnable(rows: readonly WaitingEntry[]): readonly WaitingEntry[] {
     const keys = new Set<string | undefined>()
     return rows.filter(({ orderingKey, reason }) => {
       const isFirst = !keys.has(orderingKey)
       if (orderingKey !== undefined && this.#settings.stopKeyOnWaiting) keys.add(orderingKey)
-      return isFirst && reason !== 'no-handler'
+      return isFirst && reason !== 'no-handler' && reason !== 'quarantined'
     })
   }
 }

@@ -47,6 +47,8 @@ export interface Envelope {
   /** An operator has allowed it to run although its mark has expired. */
   readonly override: boolean
 
+  /** It can never be handled, but it stops its key, so it goes to quarantine in its turn. */
+  readonly refusal?: Refusal | undefined
   /** It may share a transaction although it is claimed. */
   readonly joins?: boolean | undefined
   /** Until this monotonic time its claim vouches that it is new and first in its key, so its handler need not wait for the gate. */
@@ -81,6 +83,7 @@ export interface Refusal {
   readonly stored: KeptDelivery
   /** Set if the refusal is not final: `identify` needs this message's body, and `decode` has returned a promise. */
   readonly decoding?: DeliveredMessage
+  readonly stopsKey?: boolean
 }
 
 export interface EnvelopeSettings extends ContentSettings {
@@ -96,6 +99,7 @@ export interface EnvelopeSettings extends ContentSettings {
   readonly typeOf: ((message: ReceivedMessage) => string) | undefined
   readonly partition?: ((message: ReceivedMessage) => string) | undefined
   readonly orderBy: true | ((message: ReceivedMessage) => string | null) | undefined
+  readonly stopKeyOnQuarantine?: boolean | undefined
 }
 
 export const NAMELESS = 'nothing names the message'
@@ -177,7 +181,47 @@ export function examine(
     const error = readable(thrown)
     // If `identify` throws, the message has no id. Every other error is about its content.
     const reason = identified || error instanceof UndecodableBody ? 'undecodable' : 'no-identity'
-    return { ...refusal(delivery, event, settings, identity, reason, describeError(error)), thrown: error }
+    const refused = { ...refusal(delivery, event, settings, identity, reason, describeError(error)), thrown: error }
+    return (reason === 'undecodable' && stoppingItsKey(refused, event, settings)) || refused
+  }
+}
+
+/** Undefined if the message stops no key. */
+function stoppingItsKey(
+  refused: Refusal,
+  event: StructuredEvent | undefined,
+  settings: EnvelopeSettings,
+): Envelope | undefined {
+  if (settings.stopKeyOnQuarantine !== true) return undefined
+  const { delivery, mark } = refused
+  const messageId = mark.messageId ?? ''
+  const message = new DeliveredMessage(delivery, event, { id: messageId, source: mark.source }, settings)
+  const key = keyOrSenders(message, settings.orderBy)
+  if (key === undefined) return undefined
+  const stored = { ...refused.stored, orderingKey: key }
+  return {
+    refusal: { ...refused, stored, stopsKey: true },
+    mark: { ...mark, messageId },
+    content: undefined,
+    message,
+    key,
+    delivery,
+    stored: () => stored,
+    claim: undefined,
+    override: false,
+    suspect: delivery.redelivered,
+    marksFirst: true,
+    busy: 0,
+    losses: 0,
+  }
+}
+
+/** `orderBy` may need the body that cannot be read. */
+function keyOrSenders(message: DeliveredMessage, orderBy: EnvelopeSettings['orderBy']): string | undefined {
+  try {
+    return keyOf(message, orderBy)
+  } catch {
+    return keyOf(message, true)
   }
 }
 

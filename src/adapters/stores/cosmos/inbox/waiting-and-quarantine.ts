@@ -96,17 +96,18 @@ export class CosmosHoldingDocuments implements HoldingDocuments {
   }
 
   misplaced(
+    move: 'setAside' | 'putBack',
     consumer: string,
     handled: readonly string[] | undefined,
     limit: number,
   ): Promise<readonly Read<WaitingDocument>[]> {
     const [isHandled, isAside] = ['array_contains(@handled, c.held.type)', 'is_null(c.held.key)']
-    const moves = `(${isHandled} and ${isAside} or not ${isHandled} and (not ${isAside} or c.held.shelf = 'blocked'))`
     return this.#find('waiting', { consumer, handled, limit }, 'dueAtMs', [
       OF_CONSUMER,
       "c.held.shelf in ('no-handler', 'blocked') and c.held.reason = 'no-handler' and is_null(c.held.owner)",
       'not is_null(c.held.orderingKey)',
-      handled === undefined ? isAside : moves,
+      move === 'putBack' ? isAside : `(not ${isAside} or c.held.shelf = 'blocked')`,
+      handled && (move === 'putBack' ? isHandled : `not ${isHandled}`),
     ])
   }
 
@@ -114,6 +115,11 @@ export class CosmosHoldingDocuments implements HoldingDocuments {
     const order = end === 'first' ? 'seq' : 'seq desc'
     const find = (key: string) => this.#find('waiting', { key, limit: 1 }, order, ['c.held.key = @key'])
     return (await fewAtATime([...new Set(keys)], find)).flat()
+  }
+
+  async countAfter(key: string, seq: number): Promise<number> {
+    const query = "select c.id from c where c.kind = 'waiting' and c.held.key = @key and c.held.seq > @seq"
+    return (await this.#partition.query(query, { key, seq })).length
   }
 
   waiting(consumer: string | undefined, limit: number): Promise<readonly Read<WaitingDocument>[]> {

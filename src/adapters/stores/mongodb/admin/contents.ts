@@ -39,7 +39,9 @@ export function mongoContents(database: MongoDatabase): ContentStore {
     async waiting(messageId, limit) {
       const rows = await Promise.all((await idsIn(WAITING, messageId, limit)).map((id) => held.read('waiting', id)))
       return rows.flatMap((row) =>
-        row ? { markId: row.id, consumer: row.consumer, delivery: toDelivery(row), lastError: row.lastError } : [],
+        row && row.reason !== 'quarantined'
+          ? { markId: row.id, consumer: row.consumer, delivery: toDelivery(row), lastError: row.lastError }
+          : [],
       )
     },
     quarantined: (messageId, limit) => idsIn(QUARANTINE, messageId, limit),

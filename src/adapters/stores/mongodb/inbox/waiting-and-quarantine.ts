@@ -148,12 +148,13 @@ export class MongoHolding implements HoldingDocuments {
   }
 
   misplaced(
+    move: 'setAside' | 'putBack',
     consumer: string,
     handled: readonly string[] | undefined,
     limit: number,
   ): Promise<readonly Read<WaitingDocument>[]> {
-    const aside = { type: { $nin: handled }, $or: [{ key: { $ne: null } }, { shelf: 'blocked' }] }
-    const moves = handled === undefined ? { key: null } : { $or: [{ type: { $in: handled }, key: null }, aside] }
+    const aside = { type: { $nin: handled ?? [] }, $or: [{ key: { $ne: null } }, { shelf: 'blocked' }] }
+    const moves = move === 'setAside' ? aside : { key: null, ...(handled && { type: { $in: handled } }) }
     const waits = { shelf: { $in: ['no-handler', 'blocked'] }, reason: 'no-handler', owner: null }
     return this.#find('waiting', { consumer, ...waits, orderingKey: { $ne: null }, ...moves }, { limit, hint: 'due' })
   }
@@ -172,6 +173,13 @@ export class MongoHolding implements HoldingDocuments {
     ]
     const found = await this.#on('waiting', 'reading', (collection) => collection.aggregate(pipeline, LATEST).toArray())
     return found.map(fromStored<Read<WaitingDocument>>)
+  }
+
+  countAfter(key: string, seq: number): Promise<number> {
+    const options = { ...LATEST, hint: 'key' }
+    return this.#on('waiting', 'counting', (collection) =>
+      collection.countDocuments({ key, seq: { $gt: seq } }, options),
+    )
   }
 
   firstOf(key: string, limit: number): Promise<readonly Read<WaitingDocument>[]> {

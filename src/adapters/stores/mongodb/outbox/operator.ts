@@ -12,6 +12,7 @@ import type {
   QuarantineReason,
 } from '../../../../contracts/store/outbox/outbox-store.ts'
 import type { PurgeBatch, Purged } from '../../../../contracts/store/purge.ts'
+import { fewAtATime } from '../../documents/bounded-concurrency.ts'
 import { classify } from '../connection/classify.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import type { CallOptions, Document } from '../driver-types.ts'
@@ -75,7 +76,15 @@ export class OutboxOperator {
     const found = await this.#calls.database.run('listing the quarantine of the outbox', () =>
       this.#calls.messages.find(filter, options).toArray(),
     )
-    return found.map((message) => ({
+    const countBehind = ({ lane, orderingKey, seq }: (typeof found)[number]) =>
+      this.#calls.database.run('counting the messages of a stopped key', () =>
+        this.#calls.messages.countDocuments(
+          { lane, orderingKey, stopsKey: true, state: 'parked', seq: { $gt: seq } },
+          { hint: BY.key },
+        ),
+      )
+    return await fewAtATime(found, async (message) => ({
+      waitingBehind: message.stopsKey === true ? await countBehind(message) : undefined,
       lane: message.lane,
       seq: seqOf(message.seq),
       id: message.id,

@@ -28,6 +28,7 @@ $function$;
 
 -- Those of the messages of one transaction that must wait for an earlier row of their key. A message does not wait for a row
 -- that comes before it in the list, unless that one waits. Without `p_may_wait` every row of its key counts as earlier.
+-- So it does for the copy of a quarantined message, because only an attempt at that message's row can free the key.
 create or replace function :schema.inbox_behind(p_consumer text, p_ids uuid[], p_keys text[],
     p_may_wait boolean)
   returns uuid[]
@@ -46,10 +47,12 @@ begin
   select pg_catalog.array_agg(given.key), pg_catalog.array_agg(given.position) into v_keys, v_positions
   from unnest(p_ids, p_keys) with ordinality as given(id, key, position)
   where given.key is not null and (
-    select not p_may_wait or coalesce(pg_catalog.array_position(p_ids, earlier.id) > given.position, true)
+    select not p_may_wait or coalesce(pg_catalog.array_position(p_ids, earlier.id) >= given.position, true)
     from :schema.inbox_waiting earlier
     where earlier.consumer = p_consumer and earlier.ordering_key = given.key and earlier.seq < coalesce(
-      case when p_may_wait then (select own.seq from :schema.inbox_waiting own where own.id = given.id) end, 9223372036854775807
+      case when p_may_wait then (
+        select own.seq from :schema.inbox_waiting own where own.id = given.id and own.reason <> 'quarantined'
+      ) end, 9223372036854775807
     )
     order by earlier.seq desc limit 1
   );
@@ -112,7 +115,7 @@ begin
   begin
     v_places := :schema.inbox_hold(v_next);
     update :schema.inbox_waiting set due_at = least(created_at, pg_catalog.clock_timestamp())
-    where ctid = any(v_places) and (due_at <= 'epoch') is true;
+    where ctid = any(v_places) and (due_at <= 'epoch') is true and reason <> 'quarantined';
   exception when serialization_failure or lock_not_available then
     -- One of them is awake and in use. A search leaves that one alone.
     perform :schema.inbox_wake(v_next);

@@ -11,6 +11,7 @@ $function$;
 
 -- Moves quarantined messages back to waiting under their own ids (R45), with an audit row in the same transaction
 -- (I16). One row of answer per id given: redriven, no-identity, waiting (its id waits already), absent.
+-- A message that stops its key has kept its row, and so its place.
 create or replace function :schema.inbox_redrive(p_ids bigint[], p_override boolean,
     p_actor text, p_reason text)
   returns table(given bigint, result text)
@@ -26,7 +27,7 @@ begin
     elsif v_row.message_id is null then
       result := 'no-identity';
     else
-      insert into :schema.inbox_waiting (id, consumer, source, message_id, fingerprint, reason, attempts, due_at,
+      insert into :schema.inbox_waiting as own (id, consumer, source, message_id, fingerprint, reason, attempts, due_at,
         override, queue, topic, type, content_type, ordering_key, sent_at, transport, body, last_error, history)
       values (v_row.mark_id, v_row.consumer, v_row.source, v_row.message_id, v_row.fingerprint, 'redriven', 0,
         pg_catalog.clock_timestamp(), p_override, v_row.queue, v_row.topic, v_row.type, v_row.content_type,
@@ -34,7 +35,9 @@ begin
         :schema.inbox_history(v_row.history, pg_catalog.jsonb_build_object(
           'at', pg_catalog.clock_timestamp(), 'event', 'redriven', 'by', p_actor, 'reason', p_reason,
           'override', p_override)))
-      on conflict (id) do nothing;
+      on conflict (id) do update
+        set reason = excluded.reason, attempts = 0, due_at = excluded.due_at, override = p_override, history = excluded.history
+        where own.reason = 'quarantined' and own.fingerprint = excluded.fingerprint;
       if found then
         delete from :schema.inbox_quarantine q where q.id = given;
         insert into :schema.audit (actor, act, subject, reason, detail)
@@ -50,3 +53,25 @@ begin
   end loop;
 end
 $function$;
+
+-- Deletes the row by which a discarded message has stopped its key. That wakes the next row.
+create or replace function :schema.inbox_free_key()
+  returns trigger
+  language plpgsql
+  set enable_seqscan to 'off'
+as $function$
+begin
+  delete from :schema.inbox_waiting where id = old.mark_id and reason = 'quarantined' and fingerprint = old.fingerprint;
+  return null;
+end
+$function$;
+
+-- A trigger, so that a discard by 0.7.0 frees the key too.
+do $trigger$
+begin
+  if not exists (select from pg_catalog.pg_trigger where tgrelid = ':schema.inbox_quarantine'::regclass and tgname = 'inbox_free_key') then
+    create trigger inbox_free_key after delete on :schema.inbox_quarantine
+      for each row when (old.ordering_key is not null) execute function :schema.inbox_free_key();
+  end if;
+end
+$trigger$;

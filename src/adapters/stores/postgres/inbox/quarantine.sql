@@ -6,6 +6,34 @@
 -- name: inbox.quarantine
 -- prepared: no
 -- A message whose acknowledgement was lost keeps its one entry. Equal first deliveries without an id get an entry each.
+-- A message that was applied before stops no key. The time of its row is not after that of its entry, as `undo_inbox` expects.
+with fresh as materialized (
+  select * from unnest(
+    :ids::uuid[], :consumers::text[], :sources::text[], :messageIds::text[], :fingerprints::bytea[], :reasons::text[],
+    :attempts::int[], :queues::text[], :topics::text[], :types::text[], :contentTypes::text[], :orderingKeys::text[],
+    :sentAtMs::float8[], :transports::text[], :bodies::bytea[], :errors::text[], :redelivered::boolean[], :stopsKeys::boolean[]
+  ) with ordinality as given(
+    mark_id, consumer, source, message_id, fingerprint, reason,
+    attempts, queue, topic, type, content_type, ordering_key,
+    sent_at_ms, transport, body, error, redelivered, stops_key, position
+  )
+  where not exists (
+    select from :schema.inbox_quarantine entry
+    where entry.mark_id = given.mark_id and entry.fingerprint = given.fingerprint
+      and (given.message_id is not null or given.redelivered)
+  )
+), stopping as (
+  insert into :schema.inbox_waiting (
+    id, reason, due_at, created_at, consumer, message_id, source, fingerprint, attempts,
+    queue, topic, type, content_type, ordering_key, sent_at, transport, body, last_error
+  )
+  select mark_id, 'quarantined', 'epoch', pg_catalog.now(), consumer, coalesce(message_id, ''), source, fingerprint, attempts,
+    queue, topic, type, content_type, ordering_key, pg_catalog.to_timestamp(sent_at_ms / 1000), transport, body, error
+  from fresh
+  where stops_key and ordering_key is not null and (select true from :schema.inbox mark where mark.id = fresh.mark_id) is null
+  order by position
+  on conflict (id) do nothing
+)
 insert into :schema.inbox_quarantine (
   mark_id, reason, received_at, consumer, message_id, source, fingerprint, attempts,
   queue, topic, type, content_type, ordering_key, sent_at, transport, body, last_error, history
@@ -16,41 +44,40 @@ select mark_id, reason, pg_catalog.clock_timestamp(), consumer, message_id, sour
     'attempt', attempts, 'at', pg_catalog.clock_timestamp(), 'event', 'quarantined', 'reason', reason,
     'error', pg_catalog.split_part(error, pg_catalog.chr(30), 1)
   ))
-from unnest(
-  :ids::uuid[], :consumers::text[], :sources::text[], :messageIds::text[], :fingerprints::bytea[], :reasons::text[],
-  :attempts::int[], :queues::text[], :topics::text[], :types::text[], :contentTypes::text[], :orderingKeys::text[],
-  :sentAtMs::float8[], :transports::text[], :bodies::bytea[], :errors::text[], :redelivered::boolean[]
-) with ordinality as given(
-  mark_id, consumer, source, message_id, fingerprint, reason,
-  attempts, queue, topic, type, content_type, ordering_key,
-  sent_at_ms, transport, body, error, redelivered, position
-)
-where not exists (
-  select from :schema.inbox_quarantine entry
-  where entry.mark_id = given.mark_id and entry.fingerprint = given.fingerprint
-    and (given.message_id is not null or given.redelivered)
-)
+from fresh
 order by position;
 
 -- name: inbox.quarantine_claimed
 -- prepared: no
--- Moves a waiting row, unless its claim was taken over.
-with moved as (
+-- Moves a waiting row, unless its claim was taken over. A row that stops its key is copied instead, unless it has an entry already.
+with deleted as (
   delete from :schema.inbox_waiting
-  where id = :id::uuid and owner = :owner::uuid and attempts = :attempts::int
+  where id = :id::uuid and owner = :owner::uuid and attempts = :attempts::int and not (:stopsKey::boolean and ordering_key is not null)
   returning *
+), stopping as (
+  update :schema.inbox_waiting
+  set reason = 'quarantined', owner = null, due_at = 'epoch', attempts = :attempt::int, last_error = coalesce(:error::text, last_error)
+  where id = :id::uuid and owner = :owner::uuid and attempts = :attempts::int and :stopsKey::boolean and ordering_key is not null
+  returning *
+), moved as (
+  table deleted union all table stopping
+), entered as (
+  insert into :schema.inbox_quarantine (
+    mark_id, reason, received_at, consumer, message_id, source, fingerprint, attempts,
+    queue, topic, type, content_type, ordering_key, sent_at, transport, body, last_error, history
+  )
+  select id, :reason::text, created_at, consumer, message_id, source, fingerprint, :attempt::int,
+    queue, topic, type, content_type, ordering_key, sent_at, transport, body, coalesce(:error::text, last_error),
+    :schema.inbox_history(history, pg_catalog.jsonb_build_object(
+      'attempt', :attempt::int, 'at', pg_catalog.clock_timestamp(), 'event', 'quarantined', 'reason', :reason::text,
+      'error', pg_catalog.split_part(:error::text, pg_catalog.chr(30), 1)
+    ))
+  from moved
+  where reason <> 'quarantined' or not exists (
+    select from :schema.inbox_quarantine entry where entry.mark_id = :id::uuid and entry.fingerprint = moved.fingerprint
+  )
 )
-insert into :schema.inbox_quarantine (
-  mark_id, reason, received_at, consumer, message_id, source, fingerprint, attempts,
-  queue, topic, type, content_type, ordering_key, sent_at, transport, body, last_error, history
-)
-select id, :reason::text, created_at, consumer, message_id, source, fingerprint, :attempt::int,
-  queue, topic, type, content_type, ordering_key, sent_at, transport, body, coalesce(:error::text, last_error),
-  :schema.inbox_history(history, pg_catalog.jsonb_build_object(
-    'attempt', :attempt::int, 'at', pg_catalog.clock_timestamp(), 'event', 'quarantined', 'reason', :reason::text,
-    'error', pg_catalog.split_part(:error::text, pg_catalog.chr(30), 1)
-  ))
-from moved;
+select id from moved;
 
 -- name: inbox.redrive
 -- prepared: no
@@ -95,10 +122,19 @@ select id::text as id from discarded;
 
 -- name: inbox.list_quarantine
 -- prepared: no
+-- An entry with other content than the row is a mismatch. A role that only reads may not compare the fingerprints.
 select id, mark_id, consumer, source, message_id, type, topic, ordering_key, reason, attempts,
   /* data */ last_error, /* data */ history,
-  extract(epoch from received_at) * 1000 as received_at_ms, extract(epoch from quarantined_at) * 1000 as quarantined_at_ms
-from :schema.inbox_quarantine
+  extract(epoch from received_at) * 1000 as received_at_ms, extract(epoch from quarantined_at) * 1000 as quarantined_at_ms,
+  (
+    select (
+      select pg_catalog.count(*) from :schema.inbox_waiting later
+      where later.consumer = own.consumer and later.ordering_key = own.ordering_key and later.seq > own.seq
+    )
+    from :schema.inbox_waiting own
+    where own.id = entry.mark_id and own.reason = 'quarantined' and entry.reason <> 'mismatch'
+  ) as waiting_behind
+from :schema.inbox_quarantine entry
 where (:consumer::text is null or consumer = :consumer::text) and id > :after::bigint
   and (:ids::bigint[] is null or id = any(:ids::bigint[]))
 order by id

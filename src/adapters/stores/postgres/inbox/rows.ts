@@ -60,6 +60,7 @@ export function toQuarantineEntry(row: Row): InboxQuarantineEntry {
     history: (row['history'] ?? []) as readonly unknown[],
     receivedAt: new Date(Number(row['received_at_ms'])),
     quarantinedAt: new Date(Number(row['quarantined_at_ms'])),
+    waitingBehind: row['waiting_behind'] === null ? undefined : Number(row['waiting_behind']),
   }
 }
 

@@ -105,7 +105,7 @@ declare
       order by previous.seq desc limit 1
     ) earlier on true
     where waiting.consumer = p_consumer and waiting.due_at >= v_from and waiting.due_at <= v_now and waiting.id <> all(p_except)
-      and (waiting.reason <> 'no-handler' or p_types is null or waiting.type = any(p_types))
+      and waiting.reason <> 'quarantined' and (waiting.reason <> 'no-handler' or p_types is null or waiting.type = any(p_types))
     order by waiting.due_at;
 begin
   r_suspects := false;
@@ -183,7 +183,7 @@ begin
   r_entries := pg_catalog.pg_stat_get_xact_tuples_returned(v_index);
   select due_at into r_due_at from :schema.inbox_waiting
   where consumer = p_consumer and due_at > v_after and due_at <= p_now
-    and (reason <> 'no-handler' or p_types is null or type = any(p_types))
+    and reason <> 'quarantined' and (reason <> 'no-handler' or p_types is null or type = any(p_types))
   order by due_at limit 1;
   r_entries := pg_catalog.pg_stat_get_xact_tuples_returned(v_index) - r_entries;
   r_oldest_at := least(r_oldest_at, r_due_at, p_now);
@@ -200,7 +200,7 @@ create or replace function :schema.inbox_wake(p_ids uuid[])
 as $function$
 begin
   update :schema.inbox_waiting set due_at = least(created_at, pg_catalog.clock_timestamp())
-  where id = any(p_ids) and (due_at <= 'epoch') is true;
+  where id = any(p_ids) and (due_at <= 'epoch') is true and reason <> 'quarantined';
   return found;
 end
 $function$;

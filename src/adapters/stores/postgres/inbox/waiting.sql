@@ -4,7 +4,7 @@
 -- fence. A due row that still has an owner is a suspect: it may have crashed that owner's process.
 --
 -- A row behind another one of its key sleeps until that one leaves (`wakes` in schema/inbox.sql). Its `due_at` is 'epoch' meanwhile.
--- A row without a handler sleeps too, unless its type is too long for an index.
+-- A row without a handler sleeps too, unless its type is too long for an index. So does the row of a quarantined message.
 --
 -- Updates name their ids in an array. If the table was empty when it was analysed, a join would walk the whole index.
 
@@ -69,9 +69,14 @@ end;
 
 -- name: inbox.waiting_fingerprints
 -- prepared: no
--- An update that changes nothing: the message is acknowledged after this answer, so its row must be on disk.
+-- It updates every row: the message is acknowledged after this answer, so its row must be on disk.
+-- The copy of a quarantined message gets new attempts in that message's place.
 -- Rows are locked in the order of their key, as by a delete that wakes the next one.
-update :schema.inbox_waiting set due_at = due_at
+update :schema.inbox_waiting set (reason, attempts, due_at) = (
+  select case when is_copy then 'behind' else reason end, case when is_copy then 0 else attempts end,
+    case when is_copy then pg_catalog.clock_timestamp() else due_at end
+  from (select reason = 'quarantined' and fingerprint = any(:fingerprints::bytea[]) as is_copy) given
+)
 where id = any(array(
   select id from :schema.inbox_waiting
   where id = any(:ids::uuid[]) and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
@@ -225,19 +230,19 @@ with found as (
   ))
   where id = any(array(select id from found))
   returning 1
-), back as (
-  update :schema.inbox_waiting
-  set ordering_key = pg_catalog.jsonb_path_query_first(history, '$[*].orderingKey') #>> '{}', wakes = null
-  where :id::uuid is null and id = any(array(
-    select id from :schema.inbox_waiting
-    where consumer collate pg_catalog."C" = :consumer::text and (due_at <= '1900-01-01 00:00+00') is true
-      and (:handled::text[] is null or type = any(:handled::text[])) and wakes = id
-    limit :limit::int for update
-  ))
-  returning 1
 )
-select pg_catalog.count(*) as moved, :schema.inbox_wake(array(select wakes from found))
-from (table aside union all table back) as moved;
+select pg_catalog.count(*) as moved, :schema.inbox_wake(array(select wakes from found)) from aside;
+
+-- name: inbox.put_back
+-- prepared: no
+update :schema.inbox_waiting
+set ordering_key = pg_catalog.jsonb_path_query_first(history, '$[*].orderingKey') #>> '{}', wakes = null
+where id = any(array(
+  select id from :schema.inbox_waiting
+  where consumer collate pg_catalog."C" = :consumer::text and (due_at <= '1900-01-01 00:00+00') is true
+    and (:handled::text[] is null or type = any(:handled::text[])) and wakes = id
+  limit :limit::int for update
+));
 
 -- name: inbox.hasten
 -- prepared: no

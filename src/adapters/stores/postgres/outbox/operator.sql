@@ -30,8 +30,12 @@ from ages;
 -- name: outbox.quarantined
 select lane, seq::text as seq, id::text as id, topic, attempts, reason, stops_key, /* data */ last_error, /* data */ history,
   pg_catalog.floor(pg_catalog.date_part('epoch', created_at) * 1000)::bigint::text as created_at_ms,
-  pg_catalog.floor(pg_catalog.date_part('epoch', quarantined_at) * 1000)::bigint::text as quarantined_at_ms
-from :schema.outbox_quarantine
+  pg_catalog.floor(pg_catalog.date_part('epoch', quarantined_at) * 1000)::bigint::text as quarantined_at_ms,
+  case when stops_key then (
+    select pg_catalog.count(*) from :schema.outbox_parked later
+    where later.lane = entry.lane and later.ordering_key = entry.ordering_key and later.seq > entry.seq
+  ) end as waiting_behind
+from :schema.outbox_quarantine entry
 where (:ids::uuid[] is null or id = any(:ids::uuid[]))
 order by quarantined_at, lane, seq
 limit :limit::int;

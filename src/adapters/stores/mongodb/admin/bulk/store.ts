@@ -73,7 +73,8 @@ async function changeFreeRows(
     const waiting = database.collection(WAITING)
     const options = { session, projection: { transport: 0, body: 0 } }
     const changed: Stored<WaitingDocument>[] = []
-    for (const row of await waiting.find({ _id: { $in: ids }, owner: null, leaving: null }, options).toArray()) {
+    const free = { _id: { $in: ids }, owner: null, leaving: null, reason: { $ne: 'quarantined' } }
+    for (const row of await waiting.find(free, options).toArray()) {
       refuseNewerFormat('A waiting message', row, SHARING_FORMAT)
       const members = membersOf(row, now)
       if (members === undefined) continue

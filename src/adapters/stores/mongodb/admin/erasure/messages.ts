@@ -119,6 +119,7 @@ export class MessageEraser {
     const messages: StoredMessage[] = []
     let bytes = 0
     for (const held of rows) {
+      if (held.reason === 'quarantined') continue
       const whole =
         held.pieces === null ? held : await new HeldMessages(new MongoHolding(database)).read(kind, held._id)
       if (whole !== undefined) messages.push(toReceived({ ...held, body: whole.body }, held._id, kind === 'quarantine'))

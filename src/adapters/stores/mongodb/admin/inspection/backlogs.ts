@@ -61,7 +61,12 @@ export async function backlogs(database: MongoDatabase, countMax: number): Promi
     'outbox.pending': await read(MESSAGES, ...inLanes('pending')),
     'outbox.parked': await read(MESSAGES, ...inLanes('parked')),
     'outbox.quarantined': await read(MESSAGES, quarantined),
-    'inbox.waiting': await read(WAITING, { filter: served, hint: 'oldest', order: 'seq', since: 'receivedAt' }),
+    'inbox.waiting': await read(WAITING, {
+      filter: { ...served, reason: { $ne: 'quarantined' } },
+      hint: 'oldest',
+      order: 'seq',
+      since: 'receivedAt',
+    }),
     'inbox.quarantined': await read(QUARANTINE, { filter: {}, hint: '_id_', order: '_id', since: 'quarantinedAt' }),
   }
 }

@@ -101,7 +101,7 @@ async function waiting(look: Look): Promise<Group[]> {
     { $group: { _id: '$consumer' } },
   ])
   const isOld = { $lte: ['$receivedAt', still] }
-  const blocks = { $or: [reasonIs('no-handler'), { $and: [reasonIs('failed'), isOld] }] }
+  const blocks = { $or: [reasonIs('no-handler'), reasonIs('quarantined'), { $and: [reasonIs('failed'), isOld] }] }
   const own = {
     order: '$seq',
     id: '$messageId',
@@ -127,6 +127,7 @@ async function waiting(look: Look): Promise<Group[]> {
   const isStopped = { $eq: ['$judged', 'key-stopped'] }
   return await groupsOf(look, WAITING, SHARING_FORMAT, stages, {
     state: firstOf(
+      [reasonIs('quarantined'), null],
       [{ $and: [{ $not: '$held' }, reasonIs('no-handler')] }, 'no-handler'],
       [{ $and: [{ $not: '$held' }, isBlocked] }, 'key-stopped'],
       [{ $not: isOld }, null],

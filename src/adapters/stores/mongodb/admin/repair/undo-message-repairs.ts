@@ -63,6 +63,19 @@ export async function undoOnDelivery(
     const isUntouched =
       row?.reason === 'redriven' && row.attempts === 0 && row.owner === null && row.fingerprint === fingerprint
     if (!isUntouched) return 'consumed'
+    // A row that is older than the entry has stopped its key, and does so again.
+    if (row.key !== null && row.receivedAt <= entry.quarantinedAt) {
+      const { transport, body, pieces, key } = row
+      const stopping = { reason: 'quarantined', shelf: 'quarantined' }
+      // Two documents cannot own the same pieces, so the end of a move copies them into a new entry.
+      const moving = { leaving: { key, reason: entry.reason, stopsKey: true }, shelf: 'claimed', reason: 'claimed' }
+      const members = { ...(pieces === null ? stopping : moving), attempts: entry.attempts, history: entry.history }
+      return async () => {
+        await waiting.updateOne({ _id: markId }, { $set: { ...members, version: randomUUID() } }, { session })
+        if (pieces === null)
+          await entries.insertOne({ ...entry, transport, body, pieces, version: randomUUID() }, { session })
+      }
+    }
     return async () => {
       const { transport, body, pieces, key } = row
       // The first step of a row that leaves (../../../documents/waiting-messages.ts). The entry takes its pieces over.

@@ -37,7 +37,7 @@ export function messageFinder(read: Read): Pick<Finder, 'messages' | 'hasMorePen
         ],
         published: [{ id, state: 'published' }, { ...SENT, atMs: ms('publishedAt') }, BY.publishedId],
         waiting: [
-          { _id: id },
+          { _id: id, reason: { $ne: 'quarantined' } },
           {
             ...HELD,
             id: '$_id',

@@ -102,7 +102,8 @@ with moved as (
   delete from :schema.inbox_waiting
   where id = any(array(
     select id from :schema.inbox_waiting
-    where id = any(:ids::uuid[]) and owner is null and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
+    where id = any(:ids::uuid[]) and owner is null and reason <> 'quarantined'
+      and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
     order by seq
     for update
   ))

@@ -18,7 +18,8 @@ limit :limit::int;
 select id::text as id, consumer, queue, topic, type, content_type, ordering_key,
   extract(epoch from sent_at) * 1000 as sent_at_ms, transport, body, last_error
 from (
-  select waiting from :schema.inbox_waiting waiting where message_id = :messageId::text order by seq limit :limit::int
+  select waiting from :schema.inbox_waiting waiting
+  where message_id = :messageId::text and reason <> 'quarantined' order by seq limit :limit::int
 ) found, :schema.inbox_whole(found.waiting)
 order by seq;
 

@@ -94,7 +94,7 @@ order by lane, seq;
 with page as (
   select id, pg_catalog.octet_length(coalesce(:schema.inbox_shared_body(body_id), body)) as size
   from :schema.inbox_waiting
-  where id >= :first::uuid and id is distinct from :after::uuid
+  where id >= :first::uuid and id is distinct from :after::uuid and reason <> 'quarantined'
   order by id
   limit :limit::int
 ), sized as (

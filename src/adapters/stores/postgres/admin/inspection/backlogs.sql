@@ -26,11 +26,11 @@ with recursive kinds as (
     select lane, created_at from :schema.outbox_parked where lane > parked.lane order by lane, seq limit 1
   ) following
 ), waiting as (
-  (select consumer, created_at from :schema.inbox_waiting where seq > 0 order by consumer, seq limit 1)
+  (select consumer, created_at from :schema.inbox_waiting where seq > 0 and reason <> 'quarantined' order by consumer, seq limit 1)
   union all
   select following.* from waiting, lateral (
     select consumer, created_at from :schema.inbox_waiting
-    where consumer > waiting.consumer and seq > 0 order by consumer, seq limit 1
+    where consumer > waiting.consumer and seq > 0 and reason <> 'quarantined' order by consumer, seq limit 1
   ) following
 ), quarantined as (
   (select consumer, quarantined_at from :schema.inbox_quarantine order by consumer, id limit 1)
@@ -90,6 +90,7 @@ with recursive kinds as (
       select from :schema.inbox_waiting
       -- ../../outbox/parking.sql explains why the condition of the index is repeated.
       where consumer = served.consumer and seq > 0 and (seq > 0 or -1 in (select attempts from pg_catalog.generate_series(1, 100000)))
+        and reason <> 'quarantined'
       order by seq limit (select :countMax::int)
     ) walked
     limit :countMax::int

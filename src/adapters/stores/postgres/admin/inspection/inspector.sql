@@ -257,10 +257,11 @@ with recursive consumers as (
 ), blockers as (
   select consumer, ordering_key, pg_catalog.min(seq) as blocker
   from waiting
-  where ordering_key is not null and (reason = 'no-handler' or reason = 'failed' and created_at <= (select since from still))
+  where ordering_key is not null and (reason in ('no-handler', 'quarantined') or reason = 'failed' and created_at <= (select since from still))
   group by consumer, ordering_key
 ), judged as materialized (
   select consumer, name, seq, blocker, created_at, case
+      when reason = 'quarantined' then null
       when reason = 'no-handler' and not held then reason
       when blocker < seq and reason <> 'failed' and not held then 'key-stopped'
       when created_at > (select since from still) then null

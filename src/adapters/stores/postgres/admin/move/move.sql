@@ -76,7 +76,7 @@ select exists (select from :schema.outbox_lane where lease_until > pg_catalog.cl
   ((select pg_catalog.count(*) from :schema.outbox) + (select pg_catalog.count(*) from :schema.outbox_parked)
     + (select pg_catalog.count(*) from :schema.outbox_quarantine)
     + (select pg_catalog.count(*) from :schema.outbox_kept))::text as outbox,
-  ((select pg_catalog.count(*) from :schema.inbox_waiting)
+  ((select pg_catalog.count(*) from :schema.inbox_waiting where reason <> 'quarantined')
     + (select pg_catalog.count(*) from :schema.inbox_quarantine))::text as inbox,
   (select pg_catalog.count(*) from :schema.operation where expires_at = 'infinity')::text as operations;
 

@@ -37,7 +37,8 @@ begin
   if exists (select from :schema.inbox where id = v_row.mark_id and handled_at > p_undo.at) then
     return 'consumed';
   elsif p_undo.act = 'inbox.redrive' then
-    select body, transport into v_row.body, v_row.transport from :schema.inbox_waiting
+    select (:schema.inbox_whole(own)).body, (:schema.inbox_whole(own)).transport into v_row.body, v_row.transport
+      from :schema.inbox_waiting own
       where id = v_row.mark_id and reason = 'redriven' and attempts = 0 and owner is null and created_at <= p_undo.at
       for update;
     if not found then
@@ -54,8 +55,13 @@ begin
       return 'forgotten';
     end if;
   end if;
+  if not p_dry and p_undo.act = 'inbox.redrive' then
+    -- A row that is older than the entry has stopped its key, and does so again.
+    update :schema.inbox_waiting set reason = 'quarantined', due_at = 'epoch', attempts = v_row.attempts
+      where id = v_row.mark_id and created_at <= v_row.quarantined_at;
+    delete from :schema.inbox_waiting where id = v_row.mark_id and reason = 'redriven';
+  end if;
   if not p_dry then
-    delete from :schema.inbox_waiting where id = v_row.mark_id and p_undo.act = 'inbox.redrive';
     insert into :schema.inbox_quarantine overriding system value select (v_row).*;
   end if;
   return 'undone';

@@ -42,7 +42,7 @@ where id = any(:ids::uuid[]);
 select id::text as id, topic, reason, attempts, /* data */ last_error, extract(epoch from created_at) * 1000 as at_ms,
   extract(epoch from due_at) * 1000 as due_at_ms, (owner is not null and due_at > pg_catalog.now())::text as is_claimed
 from :schema.inbox_waiting
-where id = any(:ids::uuid[]);
+where id = any(:ids::uuid[]) and reason <> 'quarantined';
 
 -- name: find.quarantined
 -- prepared: no
