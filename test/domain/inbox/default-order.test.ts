@@ -30,8 +30,8 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
     return note(context)
   }
 
-  test('I8: a type without a handler lets its key go on, and gets its place back with its handler', async () => {
-    const before = await scene.consume({ handlers: { paid: note } })
+  test('I8: a type that was set aside lets its key go on, and gets its place back only with its handler', async () => {
+    const before = await scene.consume({ handlers: { paid: note }, stopKeyOnQuarantine: false })
     await scene.publish(of('packed-1'), of('paid-2'), of('labelled-3'), of('shipped-4'), of('packed-5'))
     await scene.settled()
     await before.stop()
@@ -44,11 +44,11 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
     expect(await scene.inbox.listWaiting({ limit: 10 })).toMatchObject([{ messageId: 'labelled-3' }])
   })
 
-  test.each(['orderBy', 'a FIFO queue'])('I8: with %s, a type without a handler holds back its key', async (how) => {
+  test.each(['the defaults', 'orderBy', 'a FIFO queue'])('I8: with %s, a type without a handler holds back its key', async (how) => {
     const source = Object.assign(scene.broker.source('orders'), { ordered: true })
     const consumer = await scene.consume({
       handlers: { paid: note },
-      ...(how === 'orderBy' ? { orderBy: true } : { source }),
+      ...(how !== 'the defaults' && { stopKeyOnQuarantine: false, ...(how === 'orderBy' ? { orderBy: true } : { source }) }),
     })
     await scene.publish(of('packed-1'), of('paid-2'), of('paid-3', 'order-8'))
     await scene.settled()
@@ -57,10 +57,11 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
   })
 
   test.each(['before', 'beside'])(
-    'rows that an earlier release stores %s a consumer do not strand their key',
+    'rows that an earlier release stores %s a consumer with stopKeyOnQuarantine: false do not strand their key',
     async (when) => {
       const idle = {
         handlers: { paid: note },
+        stopKeyOnQuarantine: false,
         source: scene.broker.source(scene.broker.queue('idle', { topics: [] }).name),
       }
       if (when === 'beside') await scene.consume(idle)
@@ -76,7 +77,7 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
   )
 
   test('erase finds a message without a handler by its ordering key', async () => {
-    await scene.consume({ handlers: { paid: note } })
+    await scene.consume({ handlers: { paid: note }, stopKeyOnQuarantine: false })
     await scene.publish(of('packed-1'), of('packed-2', 'order-8'))
     await scene.settled()
     const { left } = await once().admin.erase(
@@ -93,7 +94,7 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
     expect(ran).toEqual(['refunded-2'])
   })
 
-  const HOUR = { backoff: { minMs: 3_600_000, maxMs: 3_600_000 }, concurrency: 1, prefetch: 20 }
+  const HOUR = { backoff: { minMs: 3_600_000, maxMs: 3_600_000 }, concurrency: 1, prefetch: 20, eager: false }
   const others = ['paid-11', 'paid-12'].map((id) => of(id, id))
 
   test.each([0, 200])(
@@ -154,14 +155,14 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
   })
 
   test.each([
-    ['throw', undefined, ['failed', 'applied']],
-    ['throw', true, ['failed', 'failed']],
-    ['store', undefined, ['waiting', 'applied']],
-    ['store', true, ['waiting', 'waiting']],
+    ['throw', undefined, ['waiting', 'waiting']],
+    ['throw', false, ['waiting', 'applied']],
+    ['store', undefined, ['waiting', 'waiting']],
+    ['store', false, ['waiting', 'applied']],
   ] as const)(
-    'an inbox with %s and orderBy %s answers an unknown type and its successor with %j',
-    async (whenFailed, orderBy, all) => {
-      const inbox = once().inbox({ name: 'billing', whenFailed, orderBy, handlers: { paid: note } })
+    'an inbox with %s and stopKeyOnQuarantine %s answers an unknown type and its successor with %j',
+    async (whenFailed, stopKeyOnQuarantine, all) => {
+      const inbox = once().inbox({ name: 'billing', whenFailed, stopKeyOnQuarantine, handlers: { paid: note } })
       const receipts = await inbox.receiveAll([incoming('packed-1'), incoming('paid-2')])
       expect(receipts.map(({ outcome }) => outcome)).toEqual(all)
     },

@@ -12,7 +12,7 @@ import { type CliIo, UsageError } from '../io.ts'
 
 const NOTES = `
 Completed steps stay done. A job becomes due, but a request continues only when its caller retries. A message
-keeps its id, but may run after later ones of its key. --override can apply it twice. A filter leaves out operations that are
+keeps its id, and its place if it blocks its key. --override can apply it twice. A filter leaves out operations that are
 \`expired\`, \`shared-id\`, \`other-secret\` or \`other-type\`, unless --cause names that reason.`
 
 export function redrive(program: Command, io: CliIo): void {

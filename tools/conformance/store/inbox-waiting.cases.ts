@@ -23,6 +23,7 @@ import {
   waitingOf,
   withInbox,
 } from './inbox-setup.ts'
+import { inboxStoppedKeysCases } from './inbox-stopped-keys.cases.ts'
 import { type StoreCase, suite } from './suite.ts'
 
 const idsOf = (claimed: readonly ClaimedWaiting[]): string[] => claimed.map(({ mark }) => mark.messageId)
@@ -548,6 +549,6 @@ const cases: readonly StoreCase[] = [
 ]
 
 /** A store's conformance cases for received messages that wait or are in quarantine. */
-export const inboxWaitingCases: readonly StoreCase[] = suite(['inbox'], [...cases, ...inboxPrefetchCases])
+export const inboxWaitingCases: readonly StoreCase[] = suite(['inbox'], [...cases, ...inboxPrefetchCases, ...inboxStoppedKeysCases])
 
 const idsOfEntries = (entries: readonly { readonly id: string }[]): string[] => entries.map(({ id }) => id)

@@ -218,6 +218,7 @@ export const outboxParkedCases: readonly StoreCase[] = [
         await outbox.quarantine(lease, LEASE_MS, [invalid(present(one), true)])
         await outbox.parkBehind(lease, LEASE_MS, [present(two)])
         assert.deepEqual((await outbox.stoppedKeys(lease, LEASE_MS)).keys, [{ orderingKey: 'a', seq: one }])
+        assert.equal((await outbox.quarantined(10))[0]?.waitingBehind, 1)
         assert.deepEqual(await due(), [])
         await outbox.park(lease, LEASE_MS, [refusal(present(two))])
         assert.deepEqual(await due(), [], 'not even when it would be due')
