@@ -183,14 +183,14 @@ describe.each(Object.entries(STORES))('on %s', (_, harness) => {
     await scene.publish(payment(1), payment(1), { ...payment(2), id: 'm-1' }, { id: 'bad', payload: BAD }, payment(3))
     await scene.settled()
     await consumer.stop()
-    expect(paid).toEqual([1, 3])
+    expect(paid).toEqual([1])
     const entries = await quarantined()
     expect(entries.map(({ reason }) => reason).sort()).toEqual(['mismatch', 'undecodable'])
     expect(JSON.stringify([entries, scene.events])).not.toContain('card')
     const ids = entries.filter(({ messageId }) => messageId === 'bad').map(({ id }) => id)
     await scene.inbox.redrive(ids, { actor: 'ann', reason: 'decoder mended', override: false })
     await (await scene.consume({ decode: (bytes) => ({ cents: bytes[0] }), handle })).drain({ quietMs: 0 })
-    expect(paid).toEqual([1, 3, 0xff])
+    expect(paid).toEqual([1, 0xff, 3])
   })
 
   test.each<[string, () => SceneOptions]>([
@@ -220,11 +220,12 @@ describe.each(Object.entries(STORES))('on %s', (_, harness) => {
   test.each<[string, () => SceneOptions]>([
     ['handle', () => ({ handle })],
     ['handleBatch', () => ({ handleBatch: ({ messages }) => paid.push(...messages.map(centsOf)) })],
-  ])('%s: a body that decode keeps rejecting is quarantined, and its key goes on', async (_, handlers) => {
+  ])('%s: a body that decode keeps rejecting is quarantined, and holds its key', async (_, handlers) => {
     const decode: Decode = async (bytes, message) => fromAvro(bytes, message)
     await scene.publish({ ...payment(0), id: 'bad', payload: BAD }, payment(1))
     await scene.consume({ decode, attemptsMax: 2, orderBy: true, ...handlers() })
-    await eventually('the next one is applied', () => paid.length === 1)
+    await eventually('the next one waits', async () => (await quarantined())[0]?.waitingBehind === 1)
+    expect(paid).toEqual([])
     expect(await quarantined()).toMatchObject([{ messageId: 'bad', reason: 'undecodable', attempts: 2 }])
   })
 

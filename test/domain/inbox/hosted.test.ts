@@ -115,17 +115,23 @@ describe.each(Object.entries(STORES))('on %s', (name, harness) => {
   })
 
   test.each([{}, { handleBatch }])(
-    'I8: receiveAll fails the rest of a key after its first failure: %o',
+    'I8: receiveAll stores the rest of a key after its first failure: %o',
     async (options) => {
       failing.add('a2')
       const messages = ['a1', 'b1', 'a2', 'b2', 'a3', 'a4', 'b1'].map((id) => paid(id, { orderingKey: id[0] }))
       const receipts = await make(options).receiveAll([...messages, paid('c')])
-      expect(outcomes(receipts).join(' ')).toBe('applied applied failed applied failed failed duplicate applied')
-      expect(receipts[2]).toEqual({ outcome: 'failed', error: BROKEN })
+      expect(outcomes(receipts).join(' ')).toBe('applied applied waiting applied waiting waiting duplicate applied')
       expect(await applied('a1', 'a2', 'a3', 'a4', 'b1', 'b2')).toEqual([1, 0, 0, 0, 1, 1])
-      expect(warnings).toEqual(['inbox-failed'])
     },
   )
+
+  test('I8: receiveAll fails the rest of a key if the store rejects its failed message', async () => {
+    failing.add('a1')
+    const inbox = make({}, storeWith({ wait: () => Promise.reject(new Error('too large')) }))
+    const receipts = await inbox.receiveAll(['a1', 'a2', 'b1'].map((id) => paid(id, { orderingKey: id[0] })))
+    expect([outcomes(receipts), ran.includes('a2')]).toEqual([['failed', 'failed', 'applied'], false])
+    expect(warnings).toContain('inbox-failed')
+  })
 
   test('I8: a redelivered message does not overtake a first delivery of its key', async () => {
     const messages = [paid('a', { orderingKey: 'k' }), paid('b', { orderingKey: 'k', deliveryCount: 1 })]
@@ -139,12 +145,11 @@ describe.each(Object.entries(STORES))('on %s', (name, harness) => {
     failing.add('a')
     const receipts = await inbox.receiveAll(['a', 'b', 'c'].map((id) => paid(id, { orderingKey: 'k' })))
     expect(outcomes(receipts)).toEqual(['waiting', 'waiting', 'waiting'])
-    const throwing = make({ orderBy: true }, { encryption }).receive(paid('d', { orderingKey: 'k' }))
-    await expect(throwing).rejects.toMatchObject({ code: 'OPERATION_IN_PROGRESS' })
+    expect(await make({}, { encryption }).receive(paid('d', { orderingKey: 'k' }))).toEqual({ outcome: 'waiting' })
     failing.clear()
     await scene.inbox.hasten('billing')
     await inbox.drain()
-    expect([ran, await waiting()]).toEqual([['a', 'a', 'b', 'c'], []])
+    expect([ran, await waiting()]).toEqual([['a', 'a', 'b', 'c', 'd'], []])
   })
 
   test('a call warns of an overdue redriven message, and drain runs it and deletes expired marks', async () => {

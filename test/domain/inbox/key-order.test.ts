@@ -85,12 +85,13 @@ describe.each(Object.entries(STORES))('order of a key on %s', (name, harness) =>
     expect(log).toEqual(['k2'])
   })
 
-  test('SC46, I8: once the head of a key is quarantined, the key goes on', async () => {
+  test('SC46, I8: with stopKeyOnQuarantine: false, a key goes on after its head is quarantined', async () => {
     const log: string[] = []
     const key = { orderingKey: 'k' }
     await scene.publish({ id: 'k1', ...key }, { id: 'k2', ...key }, { id: 'k3', ...key })
     await scene.consume({
       attemptsMax: 3,
+      stopKeyOnQuarantine: false,
       handle: ({ message }) => {
         if (message.id === 'k1') throw new Error('never')
         log.push(message.id)

@@ -147,7 +147,7 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
     const named: typeof handle = (context) =>
       handle({ ...context, message: { ...context.message, id: String(context.message.body), body: null } })
     const bonus = { topics: ['bet'], handle: named, attemptsMax: 2, pollMs, backoff, stopKeyOnQuarantine }
-    await once.listen({ bonus }).start()
+    await once.listen({ bonus })
     await once.transaction({ scope: 'bets', key: crypto.randomUUID(), payload: null }, async ({ outbox }) => {
       for (const id of ALL) await outbox.add({ topic: 'bet', orderingKey: of(id).orderingKey, payload: id })
     })
@@ -160,7 +160,7 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
 
   test('I8: an inbox stores a failed message that has a key and those behind it, and returns one without a key', async () => {
     const inbox = once.inbox({ name: 'billing', handle })
-    const receipts = await Promise.all(ALL.map((id) => inbox.receive({ ...of(id), body: {} })))
+    const receipts = await Promise.all(ALL.map((id) => inbox.receive({ id, orderingKey: of(id).orderingKey, body: {} })))
     expect(receipts.map(({ outcome }) => outcome)).toEqual(['applied', 'waiting', 'waiting', 'waiting', 'applied'])
     await expect(once.inbox({ name: 'other', handle }).receive({ id: 'ann-2', body: {} })).rejects.toThrow('a bug')
     isFixed = true

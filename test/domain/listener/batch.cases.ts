@@ -84,10 +84,12 @@ export function batchTests(harness: StoreHarness): void {
       },
       { onError: (error, { listener }) => errors.add(`${listener} ${(error as Error).message}`) },
     )
+    await eventually('all but the rest of one key have ended', () => ended.length === names.length - 2)
+    const { inbox } = await shop.once.admin.quarantined()
+    await shop.once.admin.discardMessages({ inbox: inbox.map(({ id }) => id) }, { actor: 'ann', reason: 'broken' })
     await eventually('all have ended', () => ended.length === names.length)
     expect(ended.toSorted((a, b) => a.charCodeAt(0) - b.charCodeAt(0))).toEqual(names.toSorted())
     expect(await shop.counts(names)).toEqual([1, 1, 0, 0, 1, 1, 1, 1])
-    const { inbox } = await shop.once.admin.quarantined()
     const entries = inbox.map(({ messageId, reason, attempts }) => `${messageId?.slice(-2)} ${reason} ${attempts}`)
     expect(entries.sort()).toEqual(['a2 exhausted 2', 'b2 refused 1'])
     expect(errors).toContain('stock broken')

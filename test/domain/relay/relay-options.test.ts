@@ -30,8 +30,8 @@ test.each([
 })
 
 test('a quarantined message stops its key for every topic, for those that are named, or for none', () => {
-  expect(settings({ stopKeyOnQuarantine: true }).stopsKey('a')).toBe(true)
+  expect(settings({}).stopsKey('a')).toBe(true)
   expect(settings({ stopKeyOnQuarantine: ['a'] }).stopsKey('a')).toBe(true)
   expect(settings({ stopKeyOnQuarantine: ['a'] }).stopsKey('b')).toBe(false)
-  expect(settings({}).stopsKey('a')).toBe(false)
+  expect(settings({ stopKeyOnQuarantine: false }).stopsKey('a')).toBe(false)
 })
