@@ -5,8 +5,33 @@ const ALREADY_DONE = 'test/domain/inbox/already-done.heavy.test.ts'
 const HOSTED = 'test/domain/inbox/hosted.test.ts'
 const PAUSE = 'test/admin/pause/pause.test.ts'
 const SOURCE_MEMBERS = 'test/domain/inbox/source-members.test.ts'
+const STOPPED_KEYS = 'test/domain/inbox/stopped-keys.test.ts'
 
 export const consumerMutants: readonly Mutant[] = [
+  ...inFile('src/domain/inbox/fallback/fallback.ts', {
+    'quarantine-frees-its-key': [
+      "return reason === 'exhausted' || reason === 'undecodable'",
+      'return false',
+      STOPPED_KEYS,
+      'on memory I8: a message that is quarantined after its failures holds its key',
+    ],
+  }),
+  ...inFile('src/domain/inbox/fallback/retry-by-host.ts', {
+    'host-retries-a-message-with-a-key': [
+      ' && key === undefined',
+      '',
+      STOPPED_KEYS,
+      'on memory I8: an inbox stores a failed message that has a key',
+    ],
+  }),
+  ...inFile('src/domain/inbox/settings.ts', {
+    'duplicate-starts-its-handler': [
+      'options.eager ?? !unmarked',
+      'options.eager ?? false',
+      STOPPED_KEYS,
+      'on postgres the handler of an inbox does not start for a message that was applied',
+    ],
+  }),
   ...inFile('src/domain/inbox/consumer-lifecycle.ts', {
     'paused-consumer-starts-its-deliveries': ['!this.#isPaused &&', '', PAUSE, 'memory a paused consumer keeps'],
   }),

@@ -168,7 +168,7 @@ describe('consumers', () => {
 
   test('an inbox reports a failure that goes back to its host, with key and correlation id', async () => {
     const { once, named } = await subscribed(memoryHarness, { identify: true })
-    const inbox = once.inbox({ name: 'billing', whenFailed: 'throw', handle: () => Promise.reject(new RangeError()) })
+    const inbox = once.inbox({ name: 'billing', orderBy: false, handle: () => Promise.reject(new RangeError()) })
     const receiving = inbox.receive({ id: 'm1', type: 'paid', body: '{}', orderingKey: 'seven', correlationId: 'c1' })
     await expect(receiving).rejects.toThrow(RangeError)
     expect(named('consumer.failed')).toMatchObject([

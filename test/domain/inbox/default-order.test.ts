@@ -44,17 +44,23 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
     expect(await scene.inbox.listWaiting({ limit: 10 })).toMatchObject([{ messageId: 'labelled-3' }])
   })
 
-  test.each(['the defaults', 'orderBy', 'a FIFO queue'])('I8: with %s, a type without a handler holds back its key', async (how) => {
-    const source = Object.assign(scene.broker.source('orders'), { ordered: true })
-    const consumer = await scene.consume({
-      handlers: { paid: note },
-      ...(how !== 'the defaults' && { stopKeyOnQuarantine: false, ...(how === 'orderBy' ? { orderBy: true } : { source }) }),
-    })
-    await scene.publish(of('packed-1'), of('paid-2'), of('paid-3', 'order-8'))
-    await scene.settled()
-    await consumer.drain({ quietMs: 0 })
-    expect(ran).toEqual(['paid-3'])
-  })
+  test.each(['the defaults', 'orderBy', 'a FIFO queue'])(
+    'I8: with %s, a type without a handler holds back its key',
+    async (how) => {
+      const source = Object.assign(scene.broker.source('orders'), { ordered: true })
+      const consumer = await scene.consume({
+        handlers: { paid: note },
+        ...(how !== 'the defaults' && {
+          stopKeyOnQuarantine: false,
+          ...(how === 'orderBy' ? { orderBy: true } : { source }),
+        }),
+      })
+      await scene.publish(of('packed-1'), of('paid-2'), of('paid-3', 'order-8'))
+      await scene.settled()
+      await consumer.drain({ quietMs: 0 })
+      expect(ran).toEqual(['paid-3'])
+    },
+  )
 
   test.each(['before', 'beside'])(
     'rows that an earlier release stores %s a consumer with stopKeyOnQuarantine: false do not strand their key',

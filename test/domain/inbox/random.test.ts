@@ -121,7 +121,10 @@ async function carryOut(scene: Scene, { pieces, faults, ...made }: Plan): Promis
   await eventually('all are settled', async () => {
     // An unreadable message holds its key until a person has decided.
     const entries = await scene.inbox.listQuarantine({ limit: 100 })
-    await scene.inbox.discardQuarantined(entries.map(({ id }) => id), { actor: 'ann', reason: 'unreadable' })
+    await scene.inbox.discardQuarantined(
+      entries.map(({ id }) => id),
+      { actor: 'ann', reason: 'unreadable' },
+    )
     return reported('applied').size === readable.length && reported('quarantined').size === unreadable.length
   })
   await scene.settled()

@@ -252,11 +252,16 @@ export function schemaCases(open: () => unknown, options: Partial<OnceOptions<un
     expect(seen).toEqual([3])
   })
 
-  test('a listener and the job of a listener quarantine a bad message, and its key continues', async () => {
+  test('a listener and the job of a listener quarantine a bad message', async () => {
     const { once, name, job, seen, handled, warned } = application()
     const schema = z.object({ id: z.string(), topic: z.string(), body: ORDER })
     await once.listen({
-      own: { topics: [name], schema: ORDER, handle: ({ message }) => seen.push(message.body) },
+      own: {
+        topics: [name],
+        schema: ORDER,
+        stopKeyOnQuarantine: false,
+        handle: ({ message }) => seen.push(message.body),
+      },
       byJob: { topics: [name], job: once.define(name, { schema, handler: (_op, { body }) => seen.push(body) }) },
     })
     await once.transaction(job(null), ({ outbox }) =>

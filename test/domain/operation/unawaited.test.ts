@@ -91,6 +91,7 @@ describe.each(POOLS)('%s pool', (pool, config) => {
       name: `forgets-${pool}`,
       source: broker.source('orders'),
       concurrency: 1,
+      eager: false,
       handle: ({ tx, message, now, ifNewer }) => {
         void forget(insertOrder(tx, message.id))
         void forget(now())

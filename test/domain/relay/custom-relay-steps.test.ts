@@ -115,3 +115,14 @@ test.each([
   expect(await createRelaySteps(store.outbox).claimBatch(BATCH)).toBeDefined()
   expect(() => createRelaySteps(store as never)).toThrow(TypeError)
 })
+
+test.each([
+  [undefined, ['other']],
+  [false, ['k2', 'other']],
+])('I8: with stopKeyOnQuarantine: %s, an unreadable message is followed by %j', async (stopKeyOnQuarantine, topics) => {
+  const store = memory()
+  const steps = createRelaySteps(store.outbox, { stopKeyOnQuarantine })
+  store.outbox.insert([{ ...message('k1', 'k'), headers: '?' }, message('k2', 'k'), message('other')])
+  const claim = async () => (await steps.claimBatch({ ...BATCH, strictOrder: false }))?.messages.map((one) => one.topic)
+  expect([await claim(), await claim()]).toEqual([topics, []])
+})

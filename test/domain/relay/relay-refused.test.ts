@@ -139,20 +139,26 @@ describe('a message that fails', () => {
     expect(bodies().at(-1)).toBe('50')
   })
 
-  test.each([[undefined, 0], [false, 2]])('a message over the limit of the broker is quarantined at once, and with stopKeyOnQuarantine: %s, %i of its key follow', async (stopKeyOnQuarantine, following) => {
-    const broker = memoryBroker({ messageBytesMax: 1_000 })
-    broker.queue('sink', { topics: ['#'] })
-    const relay = await bench.relay({ broker, stopKeyOnQuarantine })
-    const [large] = await bench.commit([
-      { topic: 'order.created.v1', orderingKey: 'a', payload: 'x'.repeat(2_000) },
-      ...series('a', 2),
-    ])
-    await relay.drain(AbortSignal.timeout(60_000))
-    const [view] = await bench.store.outbox.quarantined(10)
-    expect(view).toMatchObject({ id: large, reason: 'invalid', waitingBehind: following === 0 ? 2 : undefined })
-    expect(view?.lastError).toMatch(/2002 bytes.*1000/)
-    expect(broker.queue('sink', { topics: [] }).length).toBe(following)
-  })
+  test.each([
+    [undefined, 0],
+    [false, 2],
+  ])(
+    'a message over the limit of the broker is quarantined at once, and with stopKeyOnQuarantine: %s, %i of its key follow',
+    async (stopKeyOnQuarantine, following) => {
+      const broker = memoryBroker({ messageBytesMax: 1_000 })
+      broker.queue('sink', { topics: ['#'] })
+      const relay = await bench.relay({ broker, stopKeyOnQuarantine })
+      const [large] = await bench.commit([
+        { topic: 'order.created.v1', orderingKey: 'a', payload: 'x'.repeat(2_000) },
+        ...series('a', 2),
+      ])
+      await relay.drain(AbortSignal.timeout(60_000))
+      const [view] = await bench.store.outbox.quarantined(10)
+      expect(view).toMatchObject({ id: large, reason: 'invalid', waitingBehind: following === 0 ? 2 : undefined })
+      expect(view?.lastError).toMatch(/2002 bytes.*1000/)
+      expect(broker.queue('sink', { topics: [] }).length).toBe(following)
+    },
+  )
 
   test('SC28, SC29, R45, I8: where quarantine stops the key, later ones wait until the message is redriven, then follow it', async () => {
     const redriven = () => bench.number(`select count(*) from ${SCHEMA}.audit where act = 'outbox.redrive'`)

@@ -199,7 +199,7 @@ export function drawCase(seed: number): Case {
     relay: {
       strictOrder: maybe(0.4, false),
       history: maybe(0.3, true),
-      stopKeyOnQuarantine: maybe(0.5, true),
+      stopKeyOnQuarantine: maybe(0.5, false),
       batchMax: maybe(0.7, 1, 2, 5),
       windowMax: maybe(0.4, 1, 2, 8),
       bytesMax: maybe(0.15, 1, 200),

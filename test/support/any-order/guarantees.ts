@@ -65,9 +65,9 @@ const CHECKS: Readonly<Record<string, Check>> = {
 
   *'a consumer keeps the order of its queue'({ consumer, competing, host }, history) {
     if (consumer === undefined || consumer.orderBy === false || competing || host?.beside) return
-    const bodies = [...firstArrivals(history).values()]
-      .map(({ message }) => JSON.parse(String(message.payload)) as Body)
-      .filter(({ number }) => !history.redriven.has(`${QUEUE} ${number}`))
+    const bodies = [...firstArrivals(history).values()].map(
+      ({ message }) => JSON.parse(String(message.payload)) as Body,
+    )
     for (const [earlier, later] of overtakings(bodies, appliedBy(history, QUEUE))) yield `m${later} before m${earlier}`
   },
 
@@ -79,9 +79,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   },
 
   *'I8 a listener keeps the order of a key'(played, history) {
-    const bodies = added(history).filter(
-      ({ number }) => !hasLeftItsKey(played, history, number) && !history.redriven.has(`${AUDIT} ${number}`),
-    )
+    const bodies = added(history).filter(({ number }) => !hasLeftItsKey(played, history, number))
     for (const [earlier, later] of overtakings(bodies, appliedBy(history, AUDIT))) yield `m${later} before m${earlier}`
   },
 
@@ -200,9 +198,9 @@ function firstArrivals(history: History): Map<number, Publication> {
   return first
 }
 
-/** Later messages do not wait for one in quarantine, unless the relay was asked for that. */
+/** Later messages wait for one in quarantine, unless the relay was asked to go on. */
 function hasLeftItsKey({ relay }: Case, history: History, number: number): boolean {
-  return relay.stopKeyOnQuarantine !== true && history.redriven.has(`outbox ${number}`)
+  return relay.stopKeyOnQuarantine === false && history.redriven.has(`outbox ${number}`)
 }
 
 /** A message that a listener takes is not sent again if no queue takes it. */

@@ -30,7 +30,9 @@ interface Stopped {
   readonly entry: InboxQuarantineEntry
 }
 
-const WAYS: Readonly<Record<string, (bench: InboxBench, first: InboxMark, later: InboxMark) => Promise<unknown>>> = {
+type Way = 'from the broker' | 'after a claim'
+
+const WAYS: Readonly<Record<Way, (bench: InboxBench, first: InboxMark, later: InboxMark) => Promise<unknown>>> = {
   async 'from the broker'({ inbox }, first, later) {
     await inbox.quarantine([quarantineOf(first, { delivery, stopsKey: true })])
     await inbox.wait([waitingOf(later, { delivery, reason: 'behind' })])
@@ -43,9 +45,9 @@ const WAYS: Readonly<Record<string, (bench: InboxBench, first: InboxMark, later:
   },
 }
 
-async function stop(bench: InboxBench, way = 'after a claim'): Promise<Stopped> {
+async function stop(bench: InboxBench, way: Way = 'after a claim'): Promise<Stopped> {
   const [first, second, third] = [markOf(), markOf(), markOf()]
-  await WAYS[way]?.(bench, first, second)
+  await WAYS[way](bench, first, second)
   await bench.inbox.wait([waitingOf(third, { delivery, reason: 'behind' })])
   await bench.inbox.hasten(CONSUMER)
   assert.deepEqual(await bench.claimDue({ headsOnly: true }), [])
@@ -61,7 +63,7 @@ async function assertRunInOrder({ claimDue, apply }: InboxBench, marks: readonly
 }
 
 export const inboxStoppedKeysCases: readonly StoreCase[] = [
-  ...Object.keys(WAYS).flatMap((way): StoreCase[] => [
+  ...(Object.keys(WAYS) as Way[]).flatMap((way): StoreCase[] => [
     {
       name: `I8: a message that is quarantined ${way} stops its key, and a redrive runs it first`,
       run: (harness) =>

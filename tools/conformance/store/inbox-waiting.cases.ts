@@ -549,6 +549,9 @@ const cases: readonly StoreCase[] = [
 ]
 
 /** A store's conformance cases for received messages that wait or are in quarantine. */
-export const inboxWaitingCases: readonly StoreCase[] = suite(['inbox'], [...cases, ...inboxPrefetchCases, ...inboxStoppedKeysCases])
+export const inboxWaitingCases: readonly StoreCase[] = suite(
+  ['inbox'],
+  [...cases, ...inboxPrefetchCases, ...inboxStoppedKeysCases],
+)
 
 const idsOfEntries = (entries: readonly { readonly id: string }[]): string[] => entries.map(({ id }) => id)
