@@ -160,6 +160,8 @@ async function throughConsumer(
       if (event.event === 'applied') applied += 1
       if (applied >= count) done()
     },
+    // Kafka marks no redelivery, so its handlers should wait for the verdict.
+    eager: broker.name === 'kafka',
     ...handling,
   })
   const startedAt = performance.now()
