@@ -190,7 +190,7 @@ describe.each(Object.entries(STORES))('on %s', (_, harness) => {
     const ids = entries.filter(({ messageId }) => messageId === 'bad').map(({ id }) => id)
     await scene.inbox.redrive(ids, { actor: 'ann', reason: 'decoder mended', override: false })
     await (await scene.consume({ decode: (bytes) => ({ cents: bytes[0] }), handle })).drain({ quietMs: 0 })
-    expect(paid).toEqual([1, 0xff, 3])
+    expect(paid).toEqual([1, 0xff, payment(3).payload.readUint8(0)])
   })
 
   test.each<[string, () => SceneOptions]>([

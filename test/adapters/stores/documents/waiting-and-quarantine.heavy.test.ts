@@ -130,6 +130,30 @@ describe.skipIf(sharedMongo === undefined)('holding', () => {
     expect(deaths).toBe(6)
   })
 
+  test.each(['quarantine', 'redrive', 'discard'])(
+    'I8: a death in the %s of a message that stops its key loses neither it nor the order',
+    async (act) => {
+      const deaths = await withEachDeath(async ({ alive, head, next, row, due, options, entries }, dying) => {
+        const why = { reason: 'exhausted', stopsKey: true } as const
+        await alive.wait([row(head), row(next)])
+        const { claim } = single(await due())
+        if (act === 'quarantine') await dying((holding) => holding.quarantineClaimed(claim, why))
+        else await alive.quarantineClaimed(claim, why)
+        await advance(db, LEASE_MS + 1)
+        const suspect = await alive.claimSuspect(options)
+        if (suspect !== undefined) await alive.quarantineClaimed(suspect.claim, why)
+        const { id, waitingBehind } = single(await entries())
+        expect([waitingBehind, await due()]).toEqual([1, []])
+        const decide = (holding: Holding) =>
+          act === 'discard' ? holding.discardQuarantined([id], ACT) : holding.redrive([id], REDRIVE)
+        if (act !== 'quarantine') await dying(decide)
+        await decide(alive)
+        expect([single(await due()).mark.id, await entries()]).toEqual([act === 'discard' ? next.id : head.id, []])
+      })
+      expect(deaths).toBeGreaterThan(2)
+    },
+  )
+
   test('I8, I9: after a death between the commit and the removal of its row a message is a duplicate', async () => {
     const { inbox } = mongodb(db)
     const deaths = await withEachDeath(async ({ alive, head, next, row, due, options, waiting }, dying) => {
