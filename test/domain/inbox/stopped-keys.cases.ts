@@ -137,7 +137,7 @@ export function stoppedKeyTests(harness: StoreHarness): void {
     const listed = async (waiting: boolean) => (await once.admin.matching({ of: 'inbox', waiting })).items
     expect(await listed(false)).toMatchObject([{ messageId: 'ann-2', waitingBehind: 2 }])
     expect(await listed(true)).toMatchObject([{ messageId: 'ann-3' }, { messageId: 'ann-4' }])
-    const { groups } = await once.admin.standstills()
+    const { standstills: groups } = await once.admin.standstills()
     expect(
       groups
         .filter(({ of }) => of === 'inbox')

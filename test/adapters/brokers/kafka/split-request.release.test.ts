@@ -19,7 +19,7 @@ const keyed = (n: number, bytes = 0) => ({ orderingKey: `k${n % 7}`, payload: { 
 async function deliver(scene: KafkaScene, strictOrder = false) {
   const native = { 'batch.num.messages': 10, 'linger.ms': 100 }
   const broker = kafka(clientOf('confluent', sharedKafka?.brokers ?? [], undefined, native), { topic: scene.topic })
-  const { events } = await scene.relay({ broker, strictOrder })
+  const { events } = await scene.relay({ broker, strictOrder, stopKeyOnQuarantine: false })
   const quarantined = () => events.filter(({ event }) => event === 'quarantined').length
   await scene.consumer().start()
   await scene.until('all have ended', async () => (await scene.applied()).length + quarantined() >= ALL.length)

@@ -95,7 +95,7 @@ withMongo(
 )
 
 withMongo(
-  'I8, I15: a message that kills its process is counted, goes to quarantine, and holds its key until then',
+  'I8, I15: a message that kills its process is counted, goes to quarantine, and holds its key until its discard',
   async () => {
     const deployment = await startMongo('one', { transactionLifetimeLimitSeconds: 5 })
     onTestFinished(() => deployment.stop())
@@ -109,10 +109,11 @@ withMongo(
       const [code, signal] = await once(child, 'exit')
       if (signal === 'SIGKILL') kills += 1
       else expect(code).toBe(0)
-      const isNextApplied = (await db.collection('seen').countDocuments()) > 0
-      if (isNextApplied)
-        expect(await inbox.listQuarantine({ limit: 2 })).toMatchObject([{ messageId: 'poison', reason: 'exhausted' }])
-      return isNextApplied
+      for (const entry of await inbox.listQuarantine({ limit: 2 })) {
+        expect(entry).toMatchObject({ messageId: 'poison', reason: 'exhausted', waitingBehind: 1 })
+        await inbox.discardQuarantined([entry.id], { actor: 'ann', reason: 'poison' })
+      }
+      return (await db.collection('seen').countDocuments()) > 0
     }
     await eventually('the next message of the key is applied', isDone, LIMIT_MS / 2)
     expect(kills).toBe(3)
