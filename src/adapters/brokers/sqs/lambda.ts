@@ -50,12 +50,13 @@ type Receive = (records: Records) => Promise<Outcome[]>
 
 /**
  * Returns the handler of a Lambda function. If a message fails, the handler throws, so SQS delivers the whole batch again
- * and the applied messages are duplicates. In a FIFO queue, it waits for `drain` with the rest of its group. Shortly before the
+ * and the applied messages are duplicates. In a FIFO queue, a failure stops the rest of its group. Shortly before the
  * function's time ends, running handlers are rolled back, and the unfinished messages fail.
  *
  * @remarks
  * The last fifth of the function's time, two seconds at most, is reserved for the response. A notification of SNS is
- * taken out of its envelope. The groups of a FIFO queue run in parallel.
+ * taken out of its envelope. The groups of a FIFO queue run in parallel. A failed message with an ordering key waits in the
+ * database for `drain`, and so do the later ones of its key.
  *
  * Do not use the `messageId` of SQS as an id. If a batch keeps failing, its applied messages can move to the
  * dead-letter queue too. A redrive gives them new ids, so they would be applied again.
