@@ -10,7 +10,20 @@ create table :schema.doubt (
   to_ms bigint not null,
   -- true: an event that had another id in the window.
   had_other_id boolean not null,
+  -- Only calls that move money without a key are in doubt.
+  only_money boolean not null default false,
   constraint doubt_pkey primary key (id)
+);
+
+-- From 0065_reports.sql
+-- A job that a process has claimed or added since a new server's lost_from. The check of that server uses the rows up.
+create table :schema.server_report (
+  id uuid not null,
+  kind text,
+  started_by text,
+  at timestamptz not null,
+  is_claimed boolean not null,
+  constraint server_report_pkey primary key (id, is_claimed)
 );
 
 -- From 0059_new_server.sql
@@ -40,6 +53,12 @@ create table :schema.server_start (
   claimed_at timestamptz,
   -- Claims wait while this is null in any row.
   checked_at timestamptz,
+  -- The kinds of the workers that have reported.
+  kinds text[] not null default '{}'::text[],
+  -- A process could not name all its jobs, or the reports are used up.
+  has_gap boolean not null default false,
+  -- Where the check continues.
+  check_position jsonb,
   constraint server_start_pkey primary key (number),
   constraint server_start_change check (change = any (array['restart'::text, 'promotion'::text, 'recovery'::text, 'rebooted'::text, 'hidden'::text])),
   constraint server_start_time unique (started_ms)
@@ -52,5 +71,9 @@ create table :schema.server_writer (
   started_ms bigint not null,
   counter bigint not null,
   at timestamptz not null,
+  -- The kinds that its workers serve. Null: its release sends no reports.
+  kinds text[],
+  -- The process has ended in order, so a server with this row has all its commits.
+  is_closed boolean not null default false,
   constraint server_writer_pkey primary key (id, started_ms)
 );

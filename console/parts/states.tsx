@@ -52,6 +52,7 @@ const PROBLEM_TITLES: Readonly<Record<StandstillState | FindingState, string>> =
   'connector-stopped': 'Debezium does not read its slot',
   'dead-letters': 'Dead letters',
   'commits-lost': 'The database has lost commits',
+  'server-check': 'Work waits for the check of a new server',
 }
 
 const CAUSES: Readonly<Record<string, string>> = {

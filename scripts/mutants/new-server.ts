@@ -15,9 +15,11 @@ export const newServerMutants: readonly Mutant[] = [
       SUITE,
       LOST_INTENT,
     ],
+  }),
+  ...inFile('src/adapters/stores/postgres/job/claims.ts', {
     'worker-forgets-its-jobs': [
-      'this.#watch.jobs.add(due.claimed)',
-      '',
+      'for (const row of leased)',
+      'for (const row of leased.slice(0, 0))',
       'test/adapters/stores/postgres/lost-commits/slow-worker.heavy.test.ts',
       'a worker that comes after the check',
     ],

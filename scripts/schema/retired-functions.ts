@@ -25,6 +25,7 @@ export const RETIRED: readonly string[] = [
   'repair_resolve/11',
   'undo_act/5',
   'undo_operation/2',
-  // Only 0.7.0 calls this one. It keeps its source, which refuses a named database.
+  // Only 0.7.0 calls these. They keep their sources: one refuses a named database, and the other takes a report.
   'sees_operations/0',
+  'server_doubt_starts/4',
 ]

@@ -7,7 +7,7 @@
  * moments are the machine's · `--mutant ID` breaks the processes as `npm run mutants` does: then violations are due.
  * `--broker rabbitmq|kafka|sqs|service-bus` default rabbitmq; `npm run test:servers` installs Kafka and moto.
  * `--store postgres|mongodb` default postgres; MongoDB has three nodes, and `npm run test:servers` installs it.
- * `--failovers N` replaces the database so many times instead, under the workload of ./failover.
+ * `--failovers N` replaces the database so many times instead, under the workload of ./failover; with `--lagging`, always by a standby that lags.
  * `--wait-seconds N` default 600; the longest wait for unfinished work after the last kill.
  * The last line is `soak: 300 kills, 0 violations, seed 123`. The exit code is 1 with any violation, and 3 if the only
  * findings are work that was not finished.
@@ -60,6 +60,7 @@ const { values: asked } = parseArgs({
   options: {
     kills: { type: 'string', default: '300' },
     failovers: { type: 'string' },
+    lagging: { type: 'boolean', default: false },
     seed: { type: 'string' },
     mutant: { type: 'string' },
     broker: { type: 'string', default: 'rabbitmq' },
@@ -88,13 +89,23 @@ if (loadStore === undefined) {
   console.error(`--store takes one of ${[...STORES.keys()].join(', ')}`)
   process.exit(2)
 }
-const again = `npm run soak -- --store ${asked.store} --broker ${asked.broker} --${asked.failovers === undefined ? 'kills' : 'failovers'} ${kills} --seed ${seed}${asked.mutant === undefined ? '' : ` --mutant ${asked.mutant}`}`
+const again = `npm run soak -- --store ${asked.store} --broker ${asked.broker} --${asked.failovers === undefined ? 'kills' : 'failovers'} ${kills}${asked.lagging ? ' --lagging' : ''} --seed ${seed}${asked.mutant === undefined ? '' : ` --mutant ${asked.mutant}`}`
 console.log(`seed ${seed}; to repeat: ${again}`)
 
 mkdirSync(FOLDER, { recursive: true })
 if (asked.failovers !== undefined) {
   const script = await bundleChild('failover/child.ts', asked)
-  process.exit(await soakFailovers({ failovers: kills, seed, script, store: asked.store, loadBroker, waitMsMax }))
+  process.exit(
+    await soakFailovers({
+      failovers: kills,
+      onlyLagging: asked.lagging,
+      seed,
+      script,
+      store: asked.store,
+      loadBroker,
+      waitMsMax,
+    }),
+  )
 }
 const script = await bundleChild('child.ts', asked)
 const historyFile = join(FOLDER, `history-${seed}.jsonl`)

@@ -65,6 +65,14 @@ export class Slot {
     this.stopped = false
   }
 
+  /** Ends the process in order, as a deploy does, and waits for its successor. */
+  async replace(): Promise<void> {
+    const former = this.#child
+    former?.kill('SIGTERM')
+    while (this.#child === former) await pause(50)
+    await this.ready()
+  }
+
   async end(): Promise<void> {
     this.#ended = true
     this.kill()

@@ -1,7 +1,6 @@
 /** A shop that holds a seat while its customer pays. Each payment ends with a seat or a refund. */
-import { randomUUID } from 'node:crypto'
 import { createOnce, rejected } from 'effectively-once'
-import { idempotency, webhook } from 'effectively-once/hono'
+import { idempotency, onceOf, webhook } from 'effectively-once/hono'
 import { postgres } from 'effectively-once/postgres'
 import { type StripeThinEvent, stripe } from 'effectively-once/webhooks'
 import { Hono } from 'hono'
@@ -106,7 +105,7 @@ export async function openShop(settings: Settings) {
   // #region routes
   app.all('/hooks/stripe', hooks)
   app.post('/seats/:seat/orders', idempotency(once, { scope: customerOf }), async (c) => {
-    const order = randomUUID()
+    const order = onceOf(once, c).downstreamKey('order')
     await checkout.add({ order, seat: c.req.param('seat'), cents: 4200 })
     return c.json({ order }, 201)
   })

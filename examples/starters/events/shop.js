@@ -4,20 +4,23 @@ import { postgres } from 'effectively-once/postgres'
 import { quorumQueue, rabbitmq, rabbitmqQueue, topicExchange } from 'effectively-once/rabbitmq'
 
 export const TABLES = `
-  create table if not exists orders (id serial primary key, cents int not null);
-  create table if not exists invoices (order_id int not null, cents int not null)`
+  create table if not exists orders (id uuid primary key, cents int not null);
+  create table if not exists invoices (order_id uuid not null, cents int not null)`
 
 export function openShop(pool) {
   const once = createOnce({ store: postgres(pool) })
 
   // #region send
   const placeOrder = (key, cents) =>
-    once.transaction({ scope: 'orders', key, payload: cents }, async ({ tx, outbox }) => {
-      const insert = 'insert into orders (cents) values ($1) returning *'
-      const [order] = (await tx.query(insert, [cents])).rows
-      await outbox.add({ topic: 'order.created.v1', payload: order })
-      return order
-    })
+    once.transaction(
+      { scope: 'orders', key, payload: cents },
+      async ({ tx, outbox, downstreamKey }) => {
+        const insert = 'insert into orders (id, cents) values ($1, $2) returning *'
+        const [order] = (await tx.query(insert, [downstreamKey('order'), cents])).rows
+        await outbox.add({ topic: 'order.created.v1', payload: order })
+        return order
+      },
+    )
   // #endregion
 
   return { once, placeOrder }

@@ -10,11 +10,11 @@ test('an order that is placed twice while billing is down gets one invoice', asy
   await once.migrate()
   await pool.query(TABLES)
 
-  await placeOrder('tap-1', 4200)
+  const { value: order } = await placeOrder('tap-1', 4200)
   await placeOrder('tap-1', 4200)
   const billing = await billByListener(once)
   await billing.drain()
   assert.deepEqual((await pool.query('select * from invoices')).rows, [
-    { order_id: 1, cents: 4200 },
+    { order_id: order.id, cents: 4200 },
   ])
 })

@@ -3,8 +3,7 @@ import { idempotency, onceOf } from 'effectively-once/express'
 import { postgres } from 'effectively-once/postgres'
 import express from 'express'
 
-export const TABLES = `create table if not exists orders (
-  id uuid primary key default gen_random_uuid(), cents int not null)`
+export const TABLES = `create table if not exists orders (id uuid primary key, cents int not null)`
 
 /** In place of your authentication. */
 function signIn(req, _res, next) {
@@ -18,7 +17,7 @@ export function openShop(pool, sendMail) {
 
   // #region order
   const confirmation = once.define('order.confirm', {
-    key: (order) => order.id, // a UUID: after a restore, a serial number can come again
+    key: (order) => order.id,
     handler: (op, order) =>
       op.effect('send', {
         request: order,
@@ -28,9 +27,10 @@ export function openShop(pool, sendMail) {
   })
 
   app.post('/orders', idempotency(once, { scope: (req) => req.user.id }), async (req, res) => {
-    const { tx } = onceOf(once, req) // your pg client, in the transaction that stores the response
-    const insert = 'insert into orders (cents) values ($1) returning *'
-    const [order] = (await tx.query(insert, [req.body.cents])).rows
+    const { tx, downstreamKey } = onceOf(once, req) // tx: your pg client, in the response's transaction
+    const id = downstreamKey('order') // a UUID that every retry gets, even after a restore
+    const insert = 'insert into orders (id, cents) values ($1, $2) returning *'
+    const [order] = (await tx.query(insert, [id, req.body.cents])).rows
     await confirmation.add(order) // the job commits with the order
     res.status(201).json(order)
   })

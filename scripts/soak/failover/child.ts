@@ -5,7 +5,7 @@
  * Environment: NAME (its role and a number), PORT (api), DATABASE_URL, BROKER_ADDRESS, PROVIDERS (`Providers` as JSON). Unlike in
  * ../child.ts, most leases outlast a fault, because a lease that is still valid on the new server is the danger.
  */
-import { randomInt } from 'node:crypto'
+import { randomInt, randomUUID } from 'node:crypto'
 import http from 'node:http'
 import { json } from 'node:stream/consumers'
 import type pg from 'pg'
@@ -19,8 +19,10 @@ import type { Route } from '../history.ts'
 import { PROJECTION, SCOPE, TOPIC } from '../names.ts'
 import { applicationAt } from './postgres-application.ts'
 import {
+  BULK,
   type Call,
   HOLDS_MS,
+  hasRandomId,
   type Mark,
   PAID,
   type Paid,
@@ -64,10 +66,20 @@ const mail = once.define('mail', {
   // A look-up would hide a provider key that has changed.
   handler: (op, { body }: { readonly body: unknown }) => call(op, (body as Paid).receipt, { reconcile: undefined }),
 })
+const letter = (op: LiveOp<Tx>, reference: string) => call(op, { reference, delivery: 'at-most-once' })
+const OF_BULK = { ...SHORT_LEASE, ...RETRIES, key: (reference: string) => reference }
+const queued = once.define('queued', { ...OF_BULK, limit: { perSecond: BULK.perSecond }, handler: letter })
+const waiting = once.define('waiting', {
+  ...OF_BULK,
+  async handler(op, reference) {
+    await op.sleep('approval', BULK.waitsMs)
+    await letter(op, reference)
+  },
+})
 
 const roles: Readonly<Record<string, () => unknown>> = {
   api: serve,
-  worker: () => once.worker({ kinds: [job, child], concurrency: 6, pollMs: 300 }).start(),
+  worker: () => once.worker({ kinds: [job, child, queued, waiting], concurrency: 6, pollMs: 300 }).start(),
   relay: () =>
     once.listen(
       {
@@ -100,6 +112,7 @@ const roles: Readonly<Record<string, () => unknown>> = {
       .start(),
 }
 process.stdin.on('close', () => process.exit(0)).resume()
+process.once('SIGTERM', () => void once.close({ timeoutMs: 10_000 }).finally(() => process.exit(0)))
 await roles[by.split('-')[0] ?? '']?.()
 console.log('ready')
 
@@ -159,8 +172,15 @@ function serve(): void {
     ),
     '/job': idempotency(once, { ...options, operation: 'job' }, async (request, response, context) => {
       const key = context.key as string
-      await job.startIn(context.tx, { scope: SCOPE, key, payload: await workIn(request, 'job', key) })
+      const id = hasRandomId({ key, route: 'job' }) ? randomUUID() : key
+      await job.startIn(context.tx, { scope: SCOPE, key: id, payload: await workIn(request, 'job', key) })
       answer(response, await mark(context, key, 'order'))
+    }),
+    '/bulk': idempotency(once, { ...options, operation: 'bulk' }, async (_request, response, { key }) => {
+      const references = (name: string, length: number) => Array.from({ length }, (_, n) => `${key}/${name}-${n}`)
+      await queued.startMany(references('queued', BULK.queued).map((one) => queued.job(one)))
+      await waiting.startMany(references('waiting', BULK.waiting).map((one) => waiting.job(one)))
+      answer(response, 0)
     }),
   }
   http

@@ -17,9 +17,11 @@ export interface Loss {
   readonly calls: readonly CallRecord[]
   /** The ids of those operations of `calls` of which nothing is left. */
   readonly operations: readonly string[]
+  /** How many jobs had a claim that was lost, or held a lease. */
+  readonly jobsRun: number
 }
 
-export const NO_LOSS: Loss = { isNone: true, marks: [], calls: [], operations: [] }
+export const NO_LOSS: Loss = { isNone: true, marks: [], calls: [], operations: [], jobsRun: 0 }
 
 export interface Replacing {
   /** Resolves after the load has gone on for the fault's `lagMs`. */

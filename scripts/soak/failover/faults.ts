@@ -27,6 +27,14 @@ const RESTORES = 0.06
 const RESTARTS = 0.07
 const SILENT = 0.2
 
+/** Promotions of a standby that lags, which all processes survive. */
+export function laggingFaults(count: number, random: () => number): readonly Fault[] {
+  return Array.from({ length: count }, () => ({
+    kind: random() < SILENT ? 'silent' : 'reset',
+    lagMs: 1 + Math.round(random() * 3_500),
+  }))
+}
+
 export function faultsOf(count: number, random: () => number, onlyPromotes: boolean): readonly Fault[] {
   const first = FIRST.filter(({ kind }) => !onlyPromotes || kind === 'reset' || kind === 'silent')
   return Array.from({ length: count }, (_, at): Fault => {

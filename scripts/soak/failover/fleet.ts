@@ -21,6 +21,7 @@ export class Fleet {
   readonly crashed: string[] = []
   readonly #options: FleetOptions
   #slots: readonly Slot[] = []
+  #isDeploying = false
 
   constructor(options: FleetOptions) {
     this.#options = options
@@ -33,7 +34,7 @@ export class Fleet {
     this.#slots = NAMES.map((name, at) => {
       let starts = 0
       return new Slot(name, script, { ...env, NAME: name, PORT: String(ports[at]) }, (line) => {
-        if (line === 'ready' && ++starts > 1) this.crashed.push(name)
+        if (line === 'ready' && ++starts > 1 && !this.#isDeploying) this.crashed.push(name)
         const [word, reference = ''] = line.split(' ')
         if (word === 'called') history.add({ kind: 'called', at: performance.now(), by: name, reference })
         if (!line.startsWith('{')) return
@@ -45,6 +46,13 @@ export class Fleet {
       })
     })
     await Promise.all(this.#slots.map((slot) => slot.ready()))
+  }
+
+  /** Replaces an API and a worker. */
+  async deploy(): Promise<void> {
+    this.#isDeploying = true
+    await Promise.all(this.#slots.filter(({ name }) => name.endsWith('-2')).map((slot) => slot.replace()))
+    this.#isDeploying = false
   }
 
   async stop(): Promise<void> {

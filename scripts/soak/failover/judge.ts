@@ -10,13 +10,16 @@
  * | the consumer applies each event once | its own commit was lost: the broker had its acknowledgement |
  * | the consumer ships an order at most once | the order's start was lost |
  * | an answer names a stored row | that row was lost |
- * | the order's own `keyed` call is made once | |
- * | another call is made once, also by a child or a listener's job | it was lost with the order's start, in a restore or in a route that calls by itself |
+ * | the `keyed` call of an order with a stable id is made once | |
+ * | another call is made once, also by a child or a listener's job | a restore has lost it with the order's start |
  * | no job ends `unknown` | commits were lost while its order was under way |
+ * | at most 1.2 jobs need a person for each that ran in a lost window | the run has a restore |
  */
 import type { Loss } from './cluster.ts'
 import { type Fault, REPORTED_LAG_MS } from './faults.ts'
-import { type Call, type Mark, orderOf, type Request, workOf } from './work.ts'
+import { BULK, type Call, hasRandomId, type Mark, orderOf, type Request, workOf } from './work.ts'
+
+const PRICE_MAX = 1.2
 
 export interface Replacement extends Fault {
   readonly loss: Loss
@@ -46,7 +49,15 @@ export interface Facts {
 }
 
 export function judge(facts: Facts): readonly string[] {
-  return [...ofSteps(facts), ...ofCalls(facts), ...ofUnknown(facts), ...ofEvents(facts), ...ofReports(facts)]
+  return [
+    ...ofSteps(facts),
+    ...ofCalls(facts),
+    ...ofBulk(facts),
+    ...ofUnknown(facts),
+    ...ofPrice(facts),
+    ...ofEvents(facts),
+    ...ofReports(facts),
+  ]
 }
 
 export function mustBeReported({ kind, lagMs, loss }: Omit<Replacement, 'isReported'>): boolean {
@@ -90,11 +101,16 @@ function* ofCalls({ orders, replacements, calls, unknown, isFinished }: Facts): 
   }
 }
 
-/** How often a call may be repeated. Only the provider key of the order's own call follows from the caller's key. */
+function* ofBulk({ calls }: Facts): Iterable<string> {
+  for (const [reference, count] of calls)
+    if (reference.startsWith(BULK.prefix) && count > 1) yield `calls: the letter ${reference} was sent ${count} times`
+}
+
+/** How often a call may be repeated. Only the provider key of an order's own call follows from the caller's key. */
 function repeatsOf(order: Order, { reference, delivery }: Call, replacements: readonly Replacement[]): number {
-  if (delivery === 'keyed' && reference === order.key) return 0
-  // A worker remembers the jobs that it has run, unless a restore has ended it.
-  const forgotten = replacements.filter(({ kind }) => order.route === 'charge' || kind === 'restore')
+  if (delivery === 'keyed' && reference === order.key && !hasRandomId(order)) return 0
+  // A process remembers what it has run, unless a restore has ended it.
+  const forgotten = replacements.filter(({ kind }) => kind === 'restore')
   return lostStarts(order, forgotten).filter(({ calls }) => calls.some((one) => one.reference === reference)).length
 }
 
@@ -109,10 +125,20 @@ function lostStarts({ key, route }: Order, replacements: readonly Replacement[])
 
 function* ofUnknown({ orders, replacements, unknown }: Facts): Iterable<string> {
   for (const [reference, before] of unknown) {
-    const after = orders.find(({ key }) => key === orderOf(reference))?.after ?? before
+    const after = orders.find(({ key }) => key === orderOf(reference))?.after ?? 0
     if (replacements.slice(after, before).every(({ loss }) => loss.isNone))
       yield `unknown: the job of ${reference} needs a person after number ${before}, although nothing was lost`
   }
+}
+
+export function jobsRunIn(replacements: readonly Pick<Replacement, 'loss'>[]): number {
+  return replacements.reduce((sum, { loss }) => sum + (loss.isNone ? 0 : loss.jobsRun), 0)
+}
+
+function* ofPrice({ replacements, unknown }: Facts): Iterable<string> {
+  const run = jobsRunIn(replacements)
+  if (run > 0 && unknown.size > PRICE_MAX * run && replacements.every(({ kind }) => kind !== 'restore'))
+    yield `price: ${unknown.size} jobs need a person, but only ${run} ran in the lost windows`
 }
 
 function* ofEvents({ marks, replacements, published, isFinished }: Facts): Iterable<string> {

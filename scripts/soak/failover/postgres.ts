@@ -29,6 +29,10 @@ const LEFT = `
   select 'operation ' || id || ' is ' || state || ', ' || coalesce(reason, 'without reason') as what
     from effectively_once.operation o where state <> 'succeeded' and not (${NEEDS_PERSON})
   union all ${UNFINISHED_MESSAGES}`
+const CLAIMS = `
+  select id, fence, state, lease_until is not null as "isLeased" from effectively_once.operation o
+  where kind is not null and fence > 0 and (expires_at = 'infinity' or created_at >= $1 or exists (
+    select from effectively_once.step where operation_id = o.id and greatest(step.created_at, last_attempt_at) >= $1))`
 const KEPT = 'select id from effectively_once.operation where id = any($1)'
 const END_CLIENTS = `
   select pg_terminate_backend(pid) from pg_stat_activity
@@ -140,7 +144,10 @@ async function lossOf(old: Server, next: Server, since: number): Promise<Omit<Lo
   const calls = await lacking((one) => one.calls(since))
   const ids = calls.map(({ operationId }) => operationId)
   const kept = new Set((await next.ask<{ id: string }>(KEPT, ids)).map(({ id }) => id))
+  const claims = (one: Server) => one.ask<{ id: string; isLeased: boolean }>(CLAIMS, new Date(since))
+  const run = [...(await lacking(claims)), ...(await claims(next)).filter(({ isLeased }) => isLeased)]
   return {
+    jobsRun: new Set(run.map(({ id }) => id)).size,
     marks: [...(await lacking((one) => one.marks(since))), ...waiting],
     calls,
     operations: ids.filter((id) => !kept.has(id)),

@@ -15,13 +15,14 @@ import { type Entry, History } from '../history.ts'
 import { verdictOf } from '../verdict.ts'
 import { WaitLimit } from '../wait-limit.ts'
 import type { Cluster } from './cluster.ts'
-import { type Fault, faultsOf } from './faults.ts'
+import { type Fault, faultsOf, laggingFaults } from './faults.ts'
 import { Fleet, NAMES } from './fleet.ts'
-import { countsOf, type Facts, isOwn, judge, mustBeReported, type Replacement } from './judge.ts'
-import { orderOf } from './work.ts'
+import { countsOf, type Facts, isOwn, jobsRunIn, judge, mustBeReported, type Replacement } from './judge.ts'
+import { BULK, orderOf } from './work.ts'
 
 interface Options {
   readonly failovers: number
+  readonly onlyLagging: boolean
   readonly seed: number
   readonly script: string
   readonly store: string
@@ -103,14 +104,17 @@ class Run {
   }
 
   async findings(): Promise<readonly string[]> {
-    const { cluster, fleet, failovers, seed, waitMsMax } = this.#parts
+    const { cluster, fleet, failovers, onlyLagging, seed, waitMsMax } = this.#parts
     await fleet.start()
     let isStopped = false
     const load = Promise.all(Array.from({ length: CALLERS }, (_, n) => this.#callers.run(`c${n}`, () => isStopped)))
     let hasStopped = false
     void load.then(() => (hasStopped = true))
     let stalled = await this.#stalled(0)
-    for (const fault of faultsOf(failovers, seededRandom(seed + 1), cluster.onlyPromotes)) {
+    const random = seededRandom(seed + 1)
+    for (const fault of onlyLagging
+      ? laggingFaults(failovers, random)
+      : faultsOf(failovers, random, cluster.onlyPromotes)) {
       if (stalled.length === 0) stalled = await this.#cause(fault)
     }
     isStopped = true
@@ -130,6 +134,8 @@ class Run {
   async #cause(fault: Fault): Promise<readonly string[]> {
     const { cluster, fleet, history } = this.#parts
     await this.#noteUnknown()
+    await this.#addBulk()
+    if (fault.lagMs === 0 && fault.kind !== 'restart') await fleet.deploy()
     const lagging = () => this.#lagging(fault.lagMs)
     const loss = await cluster.replace(fault, { lagging, stopProcesses: () => fleet.stop() })
     const replacedAt = Date.now()
@@ -147,6 +153,19 @@ class Run {
     const lost = `lost ${loss.marks.length} rows and ${loss.calls.length} records of calls`
     console.log(`${what}, ${lost}, ${stalled.length > 0 ? 'stalled' : 'recovered'} after ${seconds} s${remark}`)
     return stalled
+  }
+
+  async #addBulk(): Promise<void> {
+    const request = { method: 'POST', headers: { 'idempotency-key': `${BULK.prefix}-${this.replacements.length}` } }
+    const send = () => fetch(`http://127.0.0.1:${this.#parts.ports[0]}/bulk`, request)
+    await until(
+      () =>
+        send().then(
+          ({ ok }) => ok,
+          () => false,
+        ),
+      RECOVERS_WITHIN_MS,
+    )
   }
 
   /** The time counts from a commit, because the processes of a busy machine may make none for a while. */
@@ -204,8 +223,10 @@ class Run {
     const repeated = [...calls].flatMap(([reference, count]) => (count > 1 ? orderOf(reference) : []))
     const answeredTwice = repeated.filter((key) => new Set(answers.get(key)).size > 1)
     console.log(`warnings: ${[...countsOf(fleet.warnings)].map(([code, count]) => `${count} ${code}`).join(', ')}`)
+    console.log(`${orders.length} orders, ${published.size} events, ${calls.size} calls`)
+    const made = [...this.#unknown.keys()].filter((reference) => calls.has(reference)).length
     console.log(
-      `${orders.length} orders, ${published.size} events, ${calls.size} calls, ${this.#unknown.size} unknown jobs`,
+      `${this.#unknown.size} jobs need a person, of which ${made} had made their call; ${jobsRunIn(this.replacements)} jobs ran in the lost windows`,
     )
     console.log(
       `${repeated.length} calls were repeated, ${answeredTwice.length} of them for a request that was answered, lost and sent again`,

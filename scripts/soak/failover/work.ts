@@ -55,6 +55,13 @@ export const providerOf = (delivery: Call['delivery']): ProviderName =>
 
 export const orderOf = (reference: string): string => reference.replace(/\/.*/, '')
 
+/** Jobs that no caller repeats: a backlog, and jobs that wait. A fail-over touches few of them. */
+export const BULK = { prefix: 'bulk', queued: 40, perSecond: 5, waiting: 10, waitsMs: 12_000 } as const
+
+/** As an application that takes its order's id from a random UUID: a repeat of a lost request has another job. */
+export const hasRandomId = ({ key, route }: Pick<Request, 'key' | 'route'>): boolean =>
+  route === 'job' && Number(key.split('-')[1]) % 7 < 3
+
 export const HOLDS_MS = 2_500
 export const SLEEPS_MS = 2_000
 /** A call is applied within this time, also on a busy machine. */

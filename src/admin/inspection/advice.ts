@@ -127,6 +127,9 @@ export function lossStep(from = 'FROM', to = 'TO', possible = false): NextStep {
 
 export const FINDING_STEPS: Record<FindingState, NextStep> = {
   'commits-lost': lossStep(),
+  'server-check': [
+    'Jobs and events wait while a new server is checked for lost commits. The check waits up to 30 seconds for silent processes, and then puts jobs in doubt in batches. It needs no person, but a running worker or relay',
+  ],
   paused: [
     'This work waits until its pause ends, and nothing fails. To end it now',
     actCommand('resume --kind NAME'),

@@ -153,8 +153,12 @@ function stepEntries(operation: LinkedOperation, step: StepRecord, times: StepLi
         : `the wait of ${operation.noun} for "${wait.name}" timed out`
     return [entryOf(operation, 'timedOut', text, { atMs })]
   }
-  if (name === RESTORED_STEP)
-    return [entryOf(operation, 'inDoubt', `${operation.noun} may have run in the window that a restore lost`, { atMs })]
+  if (name === RESTORED_STEP) {
+    const text = doubtOf(operation)?.onlyMoney
+      ? 'was due in a lost window, so its calls that move money without a key are in doubt'
+      : 'may have run in the window that a restore lost'
+    return [entryOf(operation, 'inDoubt', `${operation.noun} ${text}`, { atMs })]
+  }
   if (name === REJECTION_STEP)
     return [entryOf(operation, 'compensating', `${operation.noun} began its compensation`, { atMs })]
   if (state === 'refused') return [entryOf(operation, 'stepFailed', `the step ${name} of ${operation.noun} failed`)]

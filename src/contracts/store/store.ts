@@ -48,6 +48,8 @@ export interface Store<Tx> extends WithJobs {
   callerLeft?(): void
   /** @internal Takes the reporter for warnings of the store's own background work. */
   reportTo?(reporter: Reporter): void
+  /** @internal A `once` that has called `reportTo` has closed. Never rejects. */
+  signOff?(): Promise<void>
   /** Creates or updates the tables. Safe to call in several processes at once. */
   migrate(options?: MigrateOptions): Promise<MigrationReport>
   /**

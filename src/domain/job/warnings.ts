@@ -133,9 +133,9 @@ function refusalWords({ effect, status, codes }: RefusedEffect): string {
 }
 
 export function reportLost(reporter: Reporter, subject: Subject, leaseMs: number): void {
-  const cause = `lost its lease of ${leaseMs} ms: the event loop was blocked, the pool had no free connection, the database did not answer, or a newer job replaced it`
+  const cause = `lost its lease of ${leaseMs} ms: the event loop was blocked, the pool had no free connection, the database did not answer or was replaced, or a newer job replaced it`
   const next =
-    'Unless it was replaced, it continues after its last stored step. If this repeats, raise leaseMs of once.define'
+    'Unless it was replaced, it continues after its last stored step. If this repeats without an outage or a fail-over, raise leaseMs of once.define'
   reporter.failed('lease-lost', `${named(subject)} ${cause}. ${next}`, subject.kind ?? '', factsOf(subject))
 }
 

@@ -37,7 +37,7 @@ export function createLifecycle<Tx>(engine: Engine<Tx>, checks: readonly { end()
       registry.beginClose()
       engine.tables.checked = true
       for (const check of checks) check.end()
-      closed ??= detached(() => close(engine, timeoutMs))
+      closed ??= detached(() => close(engine, timeoutMs).finally(() => engine.store.signOff?.()))
       await closed
     },
     health: () => health.read(),

@@ -6,6 +6,7 @@
  * @module
  */
 
+import { CHECK_LASTS_MS } from '../../contracts/store/admin/lost-commits.ts'
 import { detached } from '../../shared/detach-async-context.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import type { Counters } from '../../shared/events/counters.ts'
@@ -18,6 +19,8 @@ export interface OnceHealth {
   readonly ready: boolean
   /** If it is not ready: `CLOSING`, or the code of an error, such as STORE_UNAVAILABLE or SCHEMA_MISSING. */
   readonly reason: string | undefined
+  /** Only while the check of a new server lasts: for how long jobs and events have waited for it. `ready` does not change. */
+  readonly serverCheckMs?: number
   /** The parts that this process has started and not stopped. Later releases may add kinds and states. */
   readonly parts: readonly {
     readonly kind: PartKind
@@ -53,7 +56,7 @@ export class Health {
   }
 
   async read(): Promise<OnceHealth> {
-    const { registry, reporter } = this.#engine
+    const { registry, reporter, store } = this.#engine
     if (!registry.isClosing && performance.now() >= this.#askAtMs) detached(() => this.#ask())
     const failure = registry.isClosing ? undefined : await this.#failure
     const parts = registry.parts.map((part) => {
@@ -64,7 +67,8 @@ export class Health {
       return { kind: part.kind, name: part.name, state: isCutOff ? 'storeUnavailable' : state, ...stall } as const
     })
     const reason = registry.isClosing ? 'CLOSING' : failure
-    return { ready: reason === undefined, reason, parts }
+    const serverCheckMs = store.jobs.serverCheckMs?.() ?? 0
+    return { ready: reason === undefined, reason, ...(serverCheckMs >= CHECK_LASTS_MS && { serverCheckMs }), parts }
   }
 
   #ask(): void {

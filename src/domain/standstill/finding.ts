@@ -25,6 +25,7 @@ export type FindingState =
   | 'connector-stopped'
   | 'paused'
   | 'commits-lost'
+  | 'server-check'
 
 export type FindingSource = 'purge' | 'schedules' | 'processes' | 'pauses' | 'debezium' | 'losses'
 

@@ -6,7 +6,7 @@ import type { Mark } from '../../../scripts/soak/failover/work.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 
 /** By its number, a job with this key sends a letter, and its receipt is `keyed`. */
-const KEY = 'c0-2'
+const KEY = 'c0-6'
 const RECEIPT = `${KEY}/receipt`
 const mark = (step: Mark['step'], n = 0): Mark => ({ key: KEY, step, n, by: 'worker-1' })
 const heard = (step: Mark['step'], n: number) => [mark(step, n), mark('heard', n), mark('applied', n)]
@@ -75,6 +75,13 @@ test.for<readonly [string, string, Partial<Facts>]>([
     'unknown',
     { ...unknownAfter(2), ...order({ after: 1 }), replacements: [LOSSY, SWITCH] },
   ],
+  ['a second call of a route whose start was lost', 'calls', { ...made(2), ...lost(START), ...route('reconciled') }],
+  ['a second letter of the backlog', 'calls', { calls: new Map([...made(1).calls, ['bulk-0/queued-7', 2]]) }],
+  [
+    'two jobs that need a person for one that ran',
+    'price',
+    { unknown: new Map(['bulk-0/queued-1', 'bulk-0/queued-2'].map((one) => [one, 1])), ...lost({ jobsRun: 1 }) },
+  ],
   ['a loss without a warning', 'reports', lost({ marks: [mark('book', 9)] }, { isReported: false })],
   ['a restore without a warning', 'reports', lost({}, { kind: 'restore', lagMs: 1, isReported: false })],
   ['a warning without a loss', 'reports', lost(NO_LOSS, { lagMs: 0 })],
@@ -88,7 +95,6 @@ test.for<readonly [string, Partial<Facts>]>([
     'a second run of an order whose start a restore has lost',
     { ...made(2, 2), ...added(mark('shipped')), ...lost(START, { kind: 'restore' }) },
   ],
-  ['a second call of a route whose start was lost', { ...made(2), ...lost(START), ...route('reconciled') }],
   ['an unknown job after a loss', { ...unknownAfter(2), replacements: [LOSSY, SWITCH] }],
   ['a lost commit of the consumer', { ...without('applied', 1), ...lost({ marks: [mark('applied', 1)] }) }],
   ['an answer whose commit was lost', { ...order({ answers: [9] }), ...lost(START) }],

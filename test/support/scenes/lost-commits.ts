@@ -6,6 +6,7 @@ import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { createOnce, type LiveOnce, type Loss } from '../../../src/index.ts'
 import { type PostgresService, startPostgres } from '../../../tools/services/postgres.ts'
+import type { Release } from '../released-code.ts'
 import { movingAddress } from '../services/moving-address.ts'
 
 export const UNTIL = { timeout: 60_000, interval: 50 }
@@ -32,9 +33,11 @@ export function stopped<Server extends { stop(): Promise<void> }>(server: Server
   return server
 }
 
-export async function startPrimary(): Promise<PostgresService> {
+/** @param creator - The release that creates the tables, which are then migrated. */
+export async function startPrimary(creator?: Release): Promise<PostgresService> {
   const server = stopped(await startPostgres({ settings: { fsync: 'off' } }))
   const pool = new pg.Pool({ connectionString: server.url })
+  await creator?.postgres(pool).migrate()
   await postgres(pool).migrate()
   await pool.query(`create role app login password 'secret';
     grant usage on schema effectively_once to app;
@@ -66,11 +69,12 @@ interface Shop {
   readonly moveTo: (server: { readonly port: number }) => void
 }
 
-export async function openShop(): Promise<Shop> {
+/** @param release - Runs all processes. Default: today's code. */
+export async function openShop(release?: Release): Promise<Shop> {
   // A process under test raises no counter.
   vi.stubEnv('NODE_ENV', 'production')
   onTestFinished(() => void vi.unstubAllEnvs())
-  const primary = await startPrimary()
+  const primary = await startPrimary(release)
   const address = await movingAddress(primary)
   onTestFinished(() => address.close())
   const url = Object.assign(new URL(address.through(primary.url)), { username: 'app', password: 'secret' }).href
@@ -82,7 +86,7 @@ export async function openShop(): Promise<Shop> {
     processOn: (store) => processOn(store, letters),
     start: (connectionString = url, options = {}) => {
       const pool = new pg.Pool({ connectionString, ...options })
-      const running = processOn(postgres(pool) as Store<unknown>, letters)
+      const running = processOn((release?.postgres ?? postgres)(pool) as Store<unknown>, letters, release?.createOnce)
       const end = async () => void (pool.ending || (await running.once.close().then(() => pool.end())))
       onTestFinished(end)
       return { ...running, pool, end }
@@ -98,9 +102,9 @@ export async function openShop(): Promise<Shop> {
   }
 }
 
-function processOn(store: Store<unknown>, letters: string[]): Process {
+function processOn(store: Store<unknown>, letters: string[], create = createOnce): Process {
   const warnings: string[] = []
-  const once = createOnce({ store, onEvent: ({ code, message }) => code === 'commits-lost' && warnings.push(message) })
+  const once = create({ store, onEvent: ({ code, message }) => code === 'commits-lost' && warnings.push(message) })
   const letter = once.define('letter', {
     key: (name: string) => name,
     handler: (op, name) =>

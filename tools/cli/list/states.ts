@@ -36,6 +36,7 @@ const MEANINGS: Record<StandstillState | FindingState, string> = {
   'transaction-hangs': 'a handler keeps its transaction open',
   'read-only': 'the server takes no writes',
   'commits-lost': 'a fail-over or restore lost commits',
+  'server-check': 'claims wait for the check of a new server',
   paused: 'an operator has paused this work',
   'purge-overdue': 'expired rows pile up',
   'schedule-late': 'a tick has not started',

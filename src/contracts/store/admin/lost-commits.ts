@@ -16,10 +16,15 @@ export interface Loss {
   readonly possible?: true
 }
 
+/** The check of a new server takes three seconds if every process lives. Health and `list` name a longer one. */
+export const CHECK_LASTS_MS = 5_000
+
 /** An optional part of a store. */
 export interface LostCommits {
   /** The losses that no person has accepted, oldest first. */
   open(): Promise<readonly (Loss & { readonly ageMs: number })[]>
+  /** For how long claims have waited for the check of a new server. Undefined if they do not wait. */
+  checkMs(): Promise<number | undefined>
   /** Takes the loss that ends at `to` off the list, and writes to the audit log. False if there is none. */
   accept(to: string, act: Act): Promise<boolean>
 }

@@ -13,6 +13,8 @@ export interface LostWindow {
   readonly toMs: number
   /** The job may have had another id in the window, as its event or its parent's start has changed. Its provider keys were then other ones too. */
   readonly hadOtherId?: boolean
+  /** No process has reported the job, but it was due. Only its calls that move money without a key are in doubt. */
+  readonly onlyMoney?: true
 }
 
 /** The name of the memo. Handlers cannot use it. Its result is the `LostWindow`, and is never encrypted. */

@@ -67,7 +67,7 @@ test('policies that allow every row change nothing, and a running relay reports 
 test('row security on the tables of the application in the same schema refuses nothing', async () => {
   const { root, role, once } = await application()
   const ours = await root.query(`select string_agg(tablename, ', ' order by tablename) as names
-    from pg_tables where schemaname = 'effectively_once' and tablename not in ('process', 'repeat', 'server_start', 'server_writer')`)
+    from pg_tables where schemaname = 'effectively_once' and tablename not in ('process', 'repeat', 'server_report', 'server_start', 'server_writer')`)
   await root.query(`create table effectively_once.outbox_mails (tenant text);
     alter table effectively_once.outbox_mails enable row level security;
     grant select on effectively_once.outbox_mails to ${role}`)

@@ -52,7 +52,7 @@ begin
     return 'exists';
   end if;
   -- The table has no page before the first restore, and its size costs less than a look-up.
-  if p_started_by is not null and pg_catalog.pg_relation_size(':schema.doubt'::regclass) > 0 then
+  if pg_catalog.pg_relation_size(':schema.doubt'::regclass) > 0 then
     perform :schema.job_inherit_doubt(p_id, p_started_by);
   end if;
   return 'stored';
@@ -77,7 +77,7 @@ begin
         causes = coalesce(p_causes, causes)
       where id = any(array[p_id, (select job from :schema.job_latest where series = p_id)]) and token = p_token
       returning id into v_id;
-    if v_id is not null and p_started_by is not null then
+    if v_id is not null then
       perform :schema.job_inherit_doubt(v_id, p_started_by);
     end if;
   end if;

@@ -15,10 +15,15 @@ import { StatementBatcher } from './statement-batcher.ts'
 
 export type InsertAnswer = 'stored' | 'exists' | 'busy' | 'unresolved'
 /** A number is the start of the stored operation. */
-type Inserted = Exclude<InsertAnswer, 'stored'> | number
+type Inserted = Exclude<InsertAnswer, 'stored'> | 'mayBeInDoubt' | number
 
 /** Letters of the statements over several rows. */
-const NOT_STORED: Readonly<Record<string, Inserted | 'expired'>> = { b: 'busy', e: 'exists', x: 'expired' }
+const NOT_STORED: Readonly<Record<string, Inserted | 'expired'>> = {
+  b: 'busy',
+  d: 'mayBeInDoubt',
+  e: 'exists',
+  x: 'expired',
+}
 const CAUSED: Readonly<Record<string, InsertAnswer>> = { s: 'stored', b: 'busy', e: 'exists' }
 const CLAIMING = 'claiming operations'
 /** After a repeated key, this many batches use the slower statement that expects repeats. */

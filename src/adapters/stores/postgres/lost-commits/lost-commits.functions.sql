@@ -1,24 +1,45 @@
 -- The check of a new server for lost commits. Functions run as the owner where the role of a relay or a consumer has no rights.
 
--- The gate of claims. A standby passes, so that the claim fails as a write there does.
-create or replace function :schema.server_is_checked()
+-- Whether work may be claimed. A standby passes, so that the claim fails as a write there does.
+create or replace function :schema.server_is_open()
   returns boolean
   language plpgsql
   stable security definer
   set search_path to 'pg_catalog', 'pg_temp'
 as $function$
 begin
-  if (select bool_or(started_ms = :schema.server_started_ms()) and bool_and(checked_at is not null) from :schema.server_start)
-    or pg_is_in_recovery() then
+  return (select bool_or(started_ms = :schema.server_started_ms()) and bool_and(checked_at is not null) from :schema.server_start) is true
+    or pg_is_in_recovery();
+end
+$function$;
+
+-- The gate of claims.
+create or replace function :schema.server_is_checked()
+  returns boolean
+  language plpgsql
+  stable
+as $function$
+begin
+  if :schema.server_is_open() then
     return true;
   end if;
   raise exception 'effectively-once checks this server before it claims work' using errcode = 'EO017';
 end
 $function$;
 
+-- Milliseconds since the first claim that has to wait for the check; null if none does.
+create or replace function :schema.server_check_ms()
+  returns bigint
+  language sql
+  stable security definer
+  set search_path to 'pg_catalog', 'pg_temp'
+as $function$
+  select (extract(epoch from statement_timestamp() - min(claimed_at)) * 1000)::bigint from :schema.server_start where checked_at is null
+$function$;
+
 -- Checks the unchecked servers for a process that wants to claim. Answers `wait`, `open` with the last entry that it has listed, or
--- `doubt` with a lost window. After `doubt`, the caller sends the ticks of that window twice, in two transactions of READ COMMITTED:
--- first for the starters, which blocks the starts of jobs and is short, and then with p_is_last for the jobs.
+-- `doubt` with a lost window. After `doubt`, the caller sends the ticks of that window, and each such call does one batch.
+-- Only 0.7.0 varies p_is_last, which has no effect.
 create or replace function :schema.server_check(p_tick_ids json, p_is_last boolean,
     out r_answer text, out r_from_ms bigint, out r_to_ms bigint, out r_loss text)
   returns record
@@ -29,7 +50,6 @@ as $function$
 declare
   v_server :schema.server_start := :schema.server_see();
   v_waits boolean;
-  v_knows_lost boolean;
 begin
   r_answer := 'wait';
   if not pg_try_advisory_xact_lock(':schema.server_start'::regclass::oid::integer, 0) then
@@ -41,32 +61,28 @@ begin
   select bool_or(clock_timestamp() < claimed_at + case
       when is_lost and awaited <> '{}' then interval '30 seconds'
       when change = 'restart' and not is_lost then interval '0'
-      when change in ('hidden', 'recovery') or awaited = '{}' then interval '3 seconds'
+      when change = 'hidden' or awaited = '{}' then interval '3 seconds'
       else interval '10 seconds' end),
       floor(extract(epoch from min(lost_from) filter (where :schema.server_verdict(server) = 'lost')) * 1000),
-      ceil(extract(epoch from max(claimed_at)) * 1000), bool_and(has_witness and awaited = '{}')
-    into v_waits, r_from_ms, r_to_ms, v_knows_lost
+      ceil(extract(epoch from max(claimed_at)) * 1000)
+    into v_waits, r_from_ms, r_to_ms
     from :schema.server_start server where checked_at is null;
   if v_waits then
     return;
   end if;
   if r_from_ms is not null then
-    r_answer := 'doubt';
-    if p_tick_ids is null then
-      return;
-    elsif not p_is_last then
-      -- A start that has read the table before would be missed here as a message, and below as a job.
-      lock table :schema.doubt in access exclusive mode;
-      perform :schema.doubt_starters(r_from_ms, r_to_ms, p_tick_ids);
+    r_answer := case when p_tick_ids is null then 'doubt' else :schema.server_doubt_batch(r_from_ms, r_to_ms, p_tick_ids) end;
+    if r_answer <> 'done' then
       return;
     end if;
-    perform :schema.doubt_window(r_from_ms, r_to_ms, p_tick_ids, v_knows_lost);
     insert into :schema.audit (actor, act, subject, reason, detail)
       values ('effectively-once', 'database.doubt', current_database(), 'the database has lost commits',
         json_build_object('fromMs', r_from_ms, 'toMs', r_to_ms)::text);
   end if;
+  delete from :schema.server_report;
   for v_server in
-    update :schema.server_start server set checked_at = clock_timestamp(), is_lost = :schema.server_verdict(server) = 'lost'
+    update :schema.server_start server
+      set checked_at = clock_timestamp(), is_lost = :schema.server_verdict(server) = 'lost', has_gap = true, check_position = null
       where checked_at is null returning *
   loop
     if :schema.server_verdict(v_server) <> 'sound' then
@@ -79,7 +95,7 @@ $function$;
 
 -- Raises a process's counter. At its first visit to a server, it first compares what another server had confirmed to it: the counter
 -- (p_started_ms, p_counter, p_at_ms), and the attempts of calls since then (p_calls). r_loss is the entry of a loss that this proves.
--- The process then stays awaited until it has called server_doubt_starts.
+-- The process stays awaited until it has reported its jobs (./reports.functions.sql), which 0.7.0 does only after a loss of its own.
 create or replace function :schema.server_raise(p_id uuid, p_started_ms bigint, p_counter bigint,
     p_at_ms bigint, p_calls json, p_has_written boolean, out r_started_ms bigint, out r_counter bigint,
     out r_at_ms bigint, out r_loss text)
@@ -110,7 +126,8 @@ begin
           left join :schema.step on step.operation_id = made.id and step.name = made.name
           where job.id is null or job.expires_at = 'infinity' and coalesce(step.attempts, 0) < made.attempt);
     if not v_is_lost then
-      update :schema.server_start set awaited = array_remove(awaited, p_id), has_witness = true where p_id = any(awaited);
+      update :schema.server_start set awaited = array_remove(awaited, p_id), has_witness = true, has_gap = true
+        where p_id = any(awaited) and not exists (select from :schema.server_writer where id = p_id and kinds is not null);
     else
       -- Jobs of the window are due at once. A minute after the check they have run, and a doubt would only stop new ones.
       update :schema.server_start
@@ -128,6 +145,21 @@ begin
   insert into :schema.server_writer as own (id, started_ms, counter, at) values (p_id, v_now.started_ms, 1, clock_timestamp())
     on conflict (id, started_ms) do update set counter = own.counter + 1, at = excluded.at
     returning started_ms, counter, floor(extract(epoch from at) * 1000) into r_started_ms, r_counter, r_at_ms;
+end
+$function$;
+
+-- Follows each raise, and notes what the process does. Returns when the earliest unchecked window may have begun, or null.
+create or replace function :schema.server_sign(p_id uuid, p_started_ms bigint, p_kinds text[], p_is_closed boolean)
+  returns bigint
+  language plpgsql
+  security definer
+  set search_path to 'pg_catalog', 'pg_temp'
+as $function$
+begin
+  perform :schema.server_see();
+  update :schema.server_writer set kinds = p_kinds, is_closed = p_is_closed
+    where id = p_id and started_ms = p_started_ms and (kinds, is_closed) is distinct from (p_kinds, p_is_closed);
+  return (select floor(extract(epoch from min(lost_from)) * 1000) from :schema.server_start where checked_at is null);
 end
 $function$;
 
@@ -179,6 +211,8 @@ begin
   v_now.seen_at := clock_timestamp();
   v_now.has_witness := false;
   v_now.is_lost := false;
+  v_now.kinds := '{}';
+  v_now.has_gap := false;
   begin
     -- The control file keeps the former timeline until the first checkpoint after a promotion.
     v_now.timeline := ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::integer;
@@ -195,7 +229,8 @@ begin
   select coalesce(greatest(max(at), v_former.seen_at), v_now.seen_at) into v_now.lost_from
     from :schema.server_writer where started_ms = v_former.started_ms;
   v_now.awaited := array(
-    select id from :schema.server_writer where started_ms = v_former.started_ms and at > v_now.lost_from - interval '1 minute');
+    select id from :schema.server_writer
+    where started_ms = v_former.started_ms and not is_closed and at > v_now.lost_from - interval '1 minute');
   return v_now;
 end
 $function$;
@@ -215,34 +250,14 @@ create or replace function :schema.server_verdict(p_server :schema.server_start)
   stable
 as $function$
   select case
-    when p_server.is_lost or p_server.change = 'recovery' then 'lost'
+    when p_server.is_lost then 'lost'
     when p_server.change in ('restart', 'hidden') then 'sound'
     when p_server.change = 'promotion' then case when is_complete then 'sound' else 'possible' end
-    -- RDS reboots a replica that it promotes. No restore brings back the last writes of every process within minutes.
+    -- RDS reboots a replica that it promotes, and Patroni starts a primary through recovery.
+    -- No restore brings back the last writes of every process within minutes.
     when is_complete and pg_catalog.to_timestamp(p_server.started_ms / 1000.0) < p_server.lost_from + interval '10 minutes' then 'sound'
     else 'lost' end
   from (select p_server.has_witness and p_server.awaited = '{}') as witnesses (is_complete)
-$function$;
-
--- The process p_id has claimed p_jobs since the start of a lost window, each so many milliseconds ago. If the database lacks one, it is
--- in doubt when its caller starts it again, as a tick of the window is. One that is younger than its claim has been started again.
-create or replace function :schema.server_doubt_starts(p_id uuid, p_jobs json, p_from_ms bigint, p_to_ms bigint)
-  returns void
-  language plpgsql
-  security definer
-  set search_path to 'pg_catalog', 'pg_temp'
-as $function$
-begin
-  perform :schema.server_see();
-  perform :schema.doubt_add('tick ' || ran.id, p_from_ms, p_to_ms, false)
-    from json_each_text(p_jobs) ran (id, age_ms)
-    where not exists (select from :schema.operation where id = ran.id::uuid);
-  perform :schema.job_doubt(job.id, p_from_ms, p_to_ms, false)
-    from json_each_text(p_jobs) ran (id, age_ms)
-    join :schema.operation job on job.id = ran.id::uuid
-    where job.expires_at = 'infinity' and job.created_at > statement_timestamp() - ran.age_ms::bigint * interval '1 millisecond';
-  update :schema.server_start set awaited = array_remove(awaited, p_id), has_witness = true where p_id = any(awaited);
-end
 $function$;
 
 -- Lists a loss. An entry stays as it is, also an accepted one, unless it ends before p_until or was only possible.

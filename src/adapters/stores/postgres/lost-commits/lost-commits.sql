@@ -4,18 +4,23 @@
 -- name: lost.raise
 -- A counter that a mere crash can take back would prove nothing.
 select r_started_ms::text as started_ms, r_counter::text as counter, r_at_ms::text as at_ms, r_loss as loss,
+  :schema.server_sign(:id::uuid, r_started_ms, :kinds::text[], :isClosed::boolean)::text as unchecked_from_ms,
   case when pg_catalog.current_setting('synchronous_commit') = 'off'
     then pg_catalog.set_config('synchronous_commit', 'local', true) end
 from :schema.server_raise(:id::uuid, :startedMs::bigint, :counter::bigint, :atMs::bigint, :calls::text::json, :hasWritten::boolean);
 
--- name: lost.doubt_starts
+-- name: lost.report
 -- prepared: no
-select :schema.server_doubt_starts(:id::uuid, :jobs::text::json, :fromMs::bigint, :toMs::bigint);
+select :schema.server_take_report(:id::uuid, :jobs::text::json, :isWhole::boolean, :fromMs::bigint, :toMs::bigint);
+
+-- name: lost.check_age
+-- prepared: no
+select :schema.server_check_ms()::text as age_ms;
 
 -- name: lost.check
 -- prepared: no
 select r_answer as answer, r_from_ms::text as from_ms, r_to_ms::text as to_ms, r_loss as loss
-from :schema.server_check(:tickIds::text::json, :isLast::boolean);
+from :schema.server_check(:tickIds::text::json, true);
 
 -- name: lost.open
 -- prepared: no

@@ -20,6 +20,10 @@ export function lostCommits<C extends PgClient>(connections: Connections<C>, set
         ...(JSON.parse(String(row['loss'])) as Loss),
         ageMs: Math.max(0, Number(row['age_ms'])),
       })),
+    checkMs: async () => {
+      const ageMs = (await runner.ask(sql.checkAge(), 'reading the check of the server')).rows[0]?.['age_ms']
+      return typeof ageMs === 'string' ? Number(ageMs) : undefined
+    },
     accept: async (to, { actor, reason }) =>
       (await runner.change(sql.accept({ to, actor, reason }), 'accepting lost commits')).rows.length > 0,
   }

@@ -1,18 +1,20 @@
 /**
  * Watch: raises this process's counter a second after it has written, and holds claims back until a new server is checked.
  *
- * A raise causes no further raise, so an idle process sends nothing. All stores of a pool and a schema share one watch.
+ * A raise causes no further raise, so an idle process without a worker sends nothing. All stores of a pool and a schema share one watch.
  *
  * @module
  */
 
+import type { ClaimableKind } from '../../../../contracts/store/job/job-store.ts'
 import { mayCheckInBackground } from '../../../../domain/standstill/background-checks-allowed.ts'
 import { detached } from '../../../../shared/detach-async-context.ts'
 import type { Reporter } from '../../../../shared/reporter.ts'
+import { bounded } from '../../../../shared/waiting.ts'
 import { sqlState } from '../connection/classify.ts'
 import { isEmbedded } from '../connection/database-address.ts'
 import type { PgPool } from '../connection/driver-types.ts'
-import { RecentJobs } from './recent-jobs.ts'
+import { JobMemory } from './recent-jobs.ts'
 import type { Attempt, Witness, WitnessHost } from './witness.ts'
 
 /** How soon a claim that had to wait asks again. */
@@ -28,6 +30,12 @@ const ATTEMPTS_KEPT = 100
 const ATTEMPT_MS = 1_800_000
 /** A new server waits only for the writers of the last minute, and a database that goes to sleep also breaks connections. */
 const RECENT_MS = 120_000
+/** Keeps the row of a worker that only polls within that minute. */
+const SERVING_MS = 20_000
+/** A database that is down must not hold up the end of a process. */
+const SIGN_OFF_MS = 2_000
+/** A process that has not asked for so long does not know whether the check goes on. */
+const HELD_MS = 10_000
 
 const watches = /* @__PURE__ */ new WeakMap<PgPool, Map<string, Watch>>()
 
@@ -51,9 +59,13 @@ export function watchOf(host: WitnessHost): Watch {
 export class Watch {
   /** That of the newest store, because an application may create one for each request. */
   reporter: Reporter | undefined
-  /** The last claim of this process had to wait. */
-  holdsClaims = false
-  readonly jobs: RecentJobs = new RecentJobs()
+  readonly memory: JobMemory = new JobMemory()
+  readonly #workers = new Set<() => readonly ClaimableKind[]>()
+  /** The objects of `createOnce` that have not closed. */
+  #users = 0
+  #isClosed = false
+  /** When the first and the last of the claims in a row had to wait. */
+  #held: { readonly sinceMs: number; readonly atMs: number } | undefined
   readonly #host: WitnessHost
   #witness: Promise<Witness> | undefined
   /** Confirmed since the last raise, which the counter does not cover yet. */
@@ -71,11 +83,44 @@ export class Watch {
     this.#host = host
   }
 
+  /** For how long the claims of this process have had to wait. */
+  get heldMs(): number | undefined {
+    const nowMs = performance.now()
+    return this.#held !== undefined && nowMs - this.#held.atMs < HELD_MS ? nowMs - this.#held.sinceMs : undefined
+  }
+
+  signOn(): void {
+    this.#users += 1
+  }
+
+  async signOff(): Promise<void> {
+    this.#users -= 1
+    if (this.#users > 0 || Date.now() - this.#wroteAtMs > RECENT_MS) return
+    this.#isClosed = true
+    this.#hasWritten = true
+    await bounded(this.#raiseNow(), SIGN_OFF_MS)
+  }
+
+  serve(kinds: () => readonly ClaimableKind[]): () => void {
+    this.#workers.add(kinds)
+    this.wrote()
+    void this.#raiseNow()
+    const timer = this.#mayRaise ? detached(() => setInterval(() => this.wrote(), SERVING_MS).unref()) : undefined
+    return () => {
+      clearInterval(timer)
+      this.#workers.delete(kinds)
+      this.wrote()
+    }
+  }
+
   wrote(): void {
-    if (this.#hasWritten && this.#isDue) return
+    if (this.#hasWritten && this.#isDue && !this.#isClosed) return
     this.#hasWritten = true
     this.#wroteAtMs = Date.now()
     this.#raiseSoon()
+    if (!this.#isClosed) return
+    this.#isClosed = false
+    void this.#raiseNow()
   }
 
   attempted(attempt: Attempt): void {
@@ -92,7 +137,7 @@ export class Watch {
   connected(): void {
     if (!this.#mayShow) return
     this.#raiseSoon()
-    if (this.#isCutOff && this.#isDue && mayCheckInBackground()) detached(() => void this.#raise().catch(() => {}))
+    if (this.#isCutOff && this.#isDue) void this.#raiseNow()
   }
 
   get #mayShow(): boolean {
@@ -108,7 +153,8 @@ export class Watch {
       })
       if (await this.#checking) sent = await send().catch(unlessUnchecked)
     }
-    this.holdsClaims = sent === undefined
+    const atMs = performance.now()
+    this.#held = sent === undefined ? { sinceMs: atMs - (this.heldMs ?? 0), atMs } : undefined
     return sent
   }
 
@@ -123,8 +169,16 @@ export class Watch {
     return await (await this.#load()).check()
   }
 
+  get #mayRaise(): boolean {
+    return mayCheckInBackground() && !isEmbedded(this.#host)
+  }
+
+  async #raiseNow(): Promise<void> {
+    if (this.#mayRaise) await detached(() => this.#raise().catch(() => {}))
+  }
+
   #raiseSoon(): void {
-    if (this.#isDue || !mayCheckInBackground() || isEmbedded(this.#host)) return
+    if (this.#isDue || !this.#mayRaise) return
     this.#isDue = true
     const raise = () => {
       this.#isDue = false
@@ -140,7 +194,9 @@ export class Watch {
     const hasWritten = this.#hasWritten
     this.#attempts = []
     this.#hasWritten = false
-    this.#raising = this.#load().then((witness) => witness.raise(attempts, this.jobs, hasWritten))
+    const kinds = [...new Set([...this.#workers].flatMap((kindsOf) => kindsOf().map(({ kind }) => kind)))]
+    const state = { attempts, hasWritten, kinds, isClosed: this.#isClosed }
+    this.#raising = this.#load().then((witness) => witness.raise(state, this.memory))
     try {
       await this.#raising
       this.#failures = 0

@@ -10,18 +10,18 @@ import type { Store } from '../../../../contracts/store/store.ts'
 import { LIST } from '../../../../shared/cli-command.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { Connections } from '../connection/connection-limiter.ts'
-import type { PgClient, PgPool } from '../connection/driver-types.ts'
-import { toStoreError } from '../connection/errors.ts'
-import { unlessBusy } from '../connection/lock-timeout.ts'
+import type { PgClient, PgPool, PgStatement } from '../connection/driver-types.ts'
 import { StatementRunner } from '../connection/statement-runner.ts'
 import type { PostgresSettings } from '../connection/store-settings.ts'
-import type { MoveChecks } from '../schema/move-check-types.ts'
 import { type Statements, statements } from './lost-commits.sql.ts'
-import type { RecentJobs } from './recent-jobs.ts'
+import type { JobMemory } from './recent-jobs.ts'
 
 /** A limit of its own, so that a raise does not wait behind the transactions. */
 const CONNECTIONS = { limit: 1, acquireTimeoutMs: 5_000, waitersMax: 100 }
 const CHECKING = 'checking a new server for lost commits'
+/** So many jobs are put in doubt well within a second. */
+const REPORT_JOBS_MAX = 500
+const CHECK_TURN_MS = 3_000
 
 /** An attempt of a call, whose intent a server has confirmed. */
 export interface Attempt {
@@ -30,11 +30,21 @@ export interface Attempt {
   readonly attempt: number
 }
 
+/** A process at one raise of its counter. */
+interface WriterState {
+  readonly attempts: readonly Attempt[]
+  readonly hasWritten: boolean
+  /** Those that its workers serve. */
+  readonly kinds: readonly string[]
+  readonly isClosed: boolean
+}
+
+type Row = Record<string, unknown>
+
 /** The parts of a store that a check uses. */
 export interface WitnessHost extends Pick<Store<unknown>, 'progress'> {
   readonly pool: PgPool
   readonly settings: PostgresSettings
-  readonly moves: Pick<MoveChecks, 'transaction'>
 }
 
 export class Witness {
@@ -53,49 +63,59 @@ export class Witness {
     this.#warn = warn
   }
 
-  async raise(attempts: readonly Attempt[], jobs: RecentJobs, hasWritten: boolean): Promise<void> {
-    const values = { id: this.#id, ...this.#confirmed, calls: JSON.stringify(attempts), hasWritten }
+  async raise({ attempts, ...state }: WriterState, memory: JobMemory): Promise<void> {
+    const values = { id: this.#id, ...this.#confirmed, ...state, calls: JSON.stringify(attempts) }
     const askedAtMs = Date.now()
-    const [row = {}] = (await this.#runner.ask(this.#sql.raise(values), CHECKING)).rows
-    if (typeof row['loss'] === 'string') {
-      const { from, to } = JSON.parse(row['loss']) as Loss
-      const window = { fromMs: Date.parse(from ?? to), toMs: Date.parse(to) }
-      const ages = jobs.agesSince(askedAtMs - (Number(row['at_ms']) - window.fromMs))
-      await this.#runner.ask(this.#sql.doubtStarts({ id: this.#id, jobs: JSON.stringify(ages), ...window }), CHECKING)
-    }
+    const row = await this.#ask(this.#sql.raise(values))
+    const isNewServer = (this.#confirmed.startedMs ?? row['started_ms']) !== row['started_ms']
+    if (isNewServer || typeof row['loss'] === 'string') await this.#sendJobs(row, memory, askedAtMs)
     this.#confirmed = {
       startedMs: String(row['started_ms']),
       counter: String(row['counter']),
       atMs: String(row['at_ms']),
     }
-    this.#report(row['loss'])
+    this.#warnOf(row['loss'])
+  }
+
+  /** Also if this process has lost nothing, because another one may prove a loss. Ages need no agreement of the clocks. */
+  async #sendJobs(raised: Row, { claimed, added }: JobMemory, askedAtMs: number): Promise<void> {
+    const loss = typeof raised['loss'] === 'string' ? (JSON.parse(raised['loss']) as Loss) : undefined
+    const [fromMs, toMs] = loss === undefined ? [null, null] : [Date.parse(loss.from ?? loss.to), Date.parse(loss.to)]
+    const uncheckedFromMs = Number(raised['unchecked_from_ms'] ?? Number.POSITIVE_INFINITY)
+    const sinceMs = askedAtMs - (Number(raised['at_ms']) - Math.min(fromMs ?? uncheckedFromMs, uncheckedFromMs))
+    const isWhole = claimed.covers(sinceMs) && added.covers(sinceMs)
+    const left = [
+      ...claimed.since(sinceMs).map((job) => ({ ...job, isClaimed: true })),
+      ...added.since(sinceMs).map((job) => ({ ...job, isClaimed: false })),
+    ]
+    do {
+      const part = left.splice(0, REPORT_JOBS_MAX).map(({ atMs, ...job }) => ({ ...job, ageMs: Date.now() - atMs }))
+      const values = { id: this.#id, jobs: JSON.stringify(part), isWhole: left.length > 0 ? null : isWhole }
+      await this.#ask(this.#sql.report({ ...values, fromMs, toMs }))
+    } while (left.length > 0)
   }
 
   /** @returns whether claims may go on. */
   async check(): Promise<boolean> {
-    const [first = {}] = (await this.#runner.ask(this.#sql.check({ tickIds: null, isLast: false }), CHECKING)).rows
-    const last = first['answer'] === 'doubt' ? await this.#doubt(first) : first
-    this.#report(last['loss'])
-    return last['answer'] === 'open'
-  }
-
-  async #doubt(row: Record<string, unknown>): Promise<Record<string, unknown>> {
-    const { lostTicks } = await import('../../../../domain/schedule/lost-ticks.ts')
-    const window = { fromMs: Number(row['from_ms']), toMs: Number(row['to_ms']) }
-    const tickIds = JSON.stringify(await lostTicks(this.#host, window))
-    const { moves, settings } = this.#host
-    const send = async (isLast: boolean) => {
-      const sending = moves.transaction((inside) => inside(this.#sql.check({ tickIds, isLast })))
-      const result = await unlessBusy(sending).catch((error: unknown) => {
-        throw toStoreError(error, CHECKING, settings)
-      })
-      return result === 'busy' ? {} : (result.rows[0] ?? {})
+    let row = await this.#ask(this.#sql.check({ tickIds: null }))
+    if (row['answer'] === 'doubt') {
+      const { lostTicks } = await import('../../../../domain/schedule/lost-ticks.ts')
+      const window = { fromMs: Number(row['from_ms']), toMs: Number(row['to_ms']) }
+      const tickIds = JSON.stringify(await lostTicks(this.#host, window))
+      // A caller that waits, and a worker that stops, must not be held for all batches.
+      const untilMs = performance.now() + CHECK_TURN_MS
+      do row = await this.#ask(this.#sql.check({ tickIds }))
+      while (row['answer'] === 'doubt' && performance.now() < untilMs)
     }
-    const starters = await send(false)
-    return starters['answer'] === 'doubt' ? await send(true) : starters
+    this.#warnOf(row['loss'])
+    return row['answer'] === 'open'
   }
 
-  #report(entry: unknown): void {
+  async #ask(statement: PgStatement): Promise<Row> {
+    return (await this.#runner.ask(statement, CHECKING)).rows[0] ?? {}
+  }
+
+  #warnOf(entry: unknown): void {
     if (typeof entry !== 'string') return
     const { from, to, possible } = JSON.parse(entry) as Loss
     // A process may prove a loss, and then check its server.

@@ -44,8 +44,10 @@ async function loseOrder({ isWorkerAwaited }: { readonly isWorkerAwaited: boolea
     await slow.write()
     await vi.waitUntil(() => slow.warnings.length > 0, UNTIL)
   }
-  const check = async () =>
-    (await ask(standby, `select (effectively_once.server_check('[]', true)).r_answer`))[0].r_answer
+  async function check(): Promise<unknown> {
+    const [{ r_answer }] = await ask(standby, `select r_answer from effectively_once.server_check('[]', true)`)
+    return r_answer === 'doubt' ? await check() : r_answer
+  }
   return { standby, web, letters, order, check, workerArrives }
 }
 
@@ -59,12 +61,13 @@ test('after a proven loss, claims wait for each worker of the last minute, and n
   expect([await settled(standby), letters]).toEqual(ONLY_THE_REPEAT_IN_DOUBT)
 })
 
-test('if a worker never comes, the jobs that were added during the wait are in doubt', async () => {
+test('if a worker never comes, a job that another process has added in the window is in doubt, and a new one is not', async () => {
   const { standby, web, letters, order } = await loseOrder({ isWorkerAwaited: true })
   await order()
+  await web.letter.add('bob')
   await ask(standby, `update effectively_once.server_start set claimed_at = claimed_at - interval '15 seconds'`)
   await web.once.work()
-  expect([await settled(standby), letters]).toEqual([['unknown'], ['ann']])
+  expect([await settled(standby), letters]).toEqual(ONLY_THE_REPEAT_IN_DOUBT)
 })
 
 test('a worker that comes after the check puts a job in doubt that was started again meanwhile', async () => {

@@ -1,81 +1,107 @@
 -- The doubt about calls that a restore may have lost.
 
--- Puts all work in doubt that may have run in a lost window. A job that was added after the window may repeat a lost one, unless
--- p_knows_lost says that `doubt` names each lost job or its starter.
+-- Puts all work in doubt that may have run in a lost window. The command of 0.7.0 sends p_knows_lost, which is always false.
 create or replace function :schema.doubt_window(p_from_ms bigint, p_to_ms bigint, p_tick_ids json, p_knows_lost boolean)
   returns void
   language plpgsql
 as $function$
 begin
-  -- Counts the attempt that may have been lost, which outdates all evidence. A negative `looks` says that the call was applied.
-  -- An operation that is already in doubt for this window has counted it, so its evidence is newer.
-  update :schema.step
-    set looks = least(looks, 0), attempts = least(attempts + 1, 32767),
-      first_attempt_at = least(first_attempt_at, pg_catalog.to_timestamp(p_from_ms / 1000.0)),
-      last_attempt_at = greatest(last_attempt_at, pg_catalog.to_timestamp(p_to_ms / 1000.0))
-    where operation_id in (select id from :schema.operation where expires_at = 'infinity')
-      and delivery is not null and state in ('intended', 'unknown')
-      and not exists (select from :schema.doubt_of(step.operation_id) where r_from_ms <= p_from_ms and r_to_ms >= p_to_ms);
-  perform :schema.job_doubt(id, p_from_ms, p_to_ms, false)
+  perform :schema.job_doubt(id, p_from_ms, p_to_ms, false, false)
     from :schema.operation job
-    where expires_at = 'infinity' and :schema.job_may_have_run(job, p_from_ms, p_to_ms)
-      and (not p_knows_lost or fence > 0 or created_at <= pg_catalog.to_timestamp(p_to_ms / 1000.0) or exists (
-        select from :schema.doubt where doubt.id in (:schema.doubt_id(job.started_by), :schema.doubt_id('tick ' || job.id))));
-  perform :schema.doubt_starters(p_from_ms, p_to_ms, p_tick_ids);
+    where expires_at = 'infinity' and :schema.job_may_have_run(job, p_from_ms, p_to_ms);
+  perform :schema.doubt_ticks(p_from_ms, p_to_ms, p_tick_ids);
+  perform :schema.doubt_messages(p_from_ms, p_to_ms, 0, 4294967295);
 end
 $function$;
 
--- Puts the messages and ticks in doubt that may have started a job in a lost window. p_tick_ids is a list.
-create or replace function :schema.doubt_starters(p_from_ms bigint, p_to_ms bigint, p_tick_ids json)
+-- Puts the jobs in doubt that schedules may have started in a lost window. p_tick_ids is a list.
+create or replace function :schema.doubt_ticks(p_from_ms bigint, p_to_ms bigint, p_tick_ids json)
   returns void
   language plpgsql
 as $function$
 begin
-  perform :schema.doubt_add(name, p_from_ms, p_to_ms, false)
+  perform :schema.doubt_add('tick ' || id::uuid, p_from_ms, p_to_ms, false, false)
+    from pg_catalog.json_array_elements_text(p_tick_ids) id;
+end
+$function$;
+
+-- Puts the stored messages in doubt, which may have started a job in a lost window. Their tables share no key, so a batch is a range
+-- of pages, without p_end_page. Returns whether a table has further pages.
+create or replace function :schema.doubt_messages(p_from_ms bigint, p_to_ms bigint, p_first_page bigint, p_end_page bigint)
+  returns boolean
+  language plpgsql
+as $function$
+declare
+  v_first tid := pg_catalog.format('(%s,0)', p_first_page);
+  v_end tid := pg_catalog.format('(%s,0)', p_end_page);
+begin
+  perform :schema.doubt_add(pg_catalog.to_json(id)::text, p_from_ms, p_to_ms, false, false)
     from (
-      select pg_catalog.to_json(id)::text
-      from (
-        select id::text from :schema.outbox
-        union select id::text from :schema.outbox_parked
-        union select id::text from :schema.outbox_quarantine
-        union select id::text from :schema.outbox_kept
-        union select message_id from :schema.inbox_waiting
-        union select message_id from :schema.inbox_quarantine where message_id is not null
-      ) message
-      union all
-      select 'tick ' || id::uuid from pg_catalog.json_array_elements_text(p_tick_ids) id
-    ) starter (name);
+      select id::text from :schema.outbox where ctid >= v_first and ctid < v_end
+      union select id::text from :schema.outbox_parked where ctid >= v_first and ctid < v_end
+      union select id::text from :schema.outbox_quarantine where ctid >= v_first and ctid < v_end
+      union select id::text from :schema.outbox_kept where ctid >= v_first and ctid < v_end
+      union select message_id from :schema.inbox_waiting where ctid >= v_first and ctid < v_end
+      union select message_id from :schema.inbox_quarantine where ctid >= v_first and ctid < v_end and message_id is not null
+    ) message;
+  return exists (
+    select from pg_catalog.unnest(array[':schema.outbox', ':schema.outbox_parked', ':schema.outbox_quarantine', ':schema.outbox_kept',
+      ':schema.inbox_waiting', ':schema.inbox_quarantine']::regclass[]) stored
+    where pg_catalog.pg_relation_size(stored) > p_end_page * pg_catalog.current_setting('block_size')::bigint);
 end
 $function$;
 
 -- Puts an unfinished operation in doubt. It counts as begun, because the first owner of a job does not read its steps.
 -- The doubt of its start is used up, because its key may be used again.
 create or replace function :schema.job_doubt(p_id uuid, p_from_ms bigint, p_to_ms bigint,
-    p_had_other_id boolean)
+    p_had_other_id boolean, p_only_money boolean)
   returns void
   language plpgsql
   set enable_seqscan to 'off'
   set jit to 'off'
 as $function$
 declare
-  v_window text;
+  v_known record;
+  v_only_money boolean := p_only_money and not :schema.doubt_is_whole(p_id);
   v_start bytea := :schema.doubt_id('tick ' || p_id);
 begin
-  select pg_catalog.json_build_object('fromMs', least(pg_catalog.min(r_from_ms), p_from_ms),
-      'toMs', greatest(pg_catalog.max(r_to_ms), p_to_ms),
-      'hadOtherId', greatest(pg_catalog.bool_or(r_had_other_id), p_had_other_id))::text
-    into v_window from :schema.doubt_of(p_id);
+  select * into v_known from :schema.doubt_of(p_id);
+  -- Counts the attempt that may have been lost, which outdates all evidence. A negative `looks` says that the call was applied.
+  -- An operation that is already in doubt for this window has counted it, so its evidence is newer.
+  if (v_known.r_from_ms <= p_from_ms and v_known.r_to_ms >= p_to_ms and (p_only_money or :schema.doubt_is_whole(p_id))) is not true then
+    update :schema.step
+      set looks = least(looks, 0), attempts = least(attempts + 1, 32767),
+        first_attempt_at = least(first_attempt_at, pg_catalog.to_timestamp(p_from_ms / 1000.0)),
+        last_attempt_at = greatest(last_attempt_at, pg_catalog.to_timestamp(p_to_ms / 1000.0))
+      where operation_id = p_id and delivery is not null and state in ('intended', 'unknown')
+        and (not p_only_money or delivery <> 'keyed' and facts is not null);
+  end if;
   update :schema.operation set fence = 1 where id = p_id and fence = 0;
   insert into :schema.step (operation_id, fence, name, position, type, state, result_version, result)
-    values (p_id, 1, '#restored', -2, 'memo', 'done', 2006, v_window)
+    values (p_id, 1, '#restored', -2, 'memo', 'done', 2006, pg_catalog.json_strip_nulls(pg_catalog.json_build_object(
+      'fromMs', least(v_known.r_from_ms, p_from_ms), 'toMs', greatest(v_known.r_to_ms, p_to_ms),
+      'hadOtherId', greatest(v_known.r_had_other_id, p_had_other_id), 'onlyMoney', nullif(v_only_money, false)))::text)
     on conflict (operation_id, name) do update set result = excluded.result;
   delete from :schema.doubt where id = v_start;
-  perform :schema.doubt_add(p_id::text, p_from_ms, p_to_ms, false);
+  perform :schema.doubt_add(p_id::text, p_from_ms, p_to_ms, false, v_only_money);
 end
 $function$;
 
--- Puts a new job in doubt if its starter is, or if it is a tick of the window. An ordinary start reads only `doubt`, so that
--- at SERIALIZABLE it conflicts with no step. That table is empty until a restore, and a plan from that time must not scan it.
+-- Whether all calls of an operation are in doubt.
+create or replace function :schema.doubt_is_whole(p_id uuid)
+  returns boolean
+  language plpgsql
+  stable
+  set enable_seqscan to 'off'
+as $function$
+begin
+  return exists (select from :schema.step where operation_id = p_id and name = '#restored' and result not like '%onlyMoney%');
+end
+$function$;
+
+-- Puts a new job in doubt if it has the id of a lost job or a tick of the window, if its starter has started a lost job of its kind,
+-- or if its starter is in doubt. An ordinary start reads only `doubt`, so that at SERIALIZABLE it conflicts with no step. That table
+-- is empty until a restore, and a plan from that time must not scan it.
 create or replace function :schema.job_inherit_doubt(p_id uuid, p_started_by text)
   returns void
   language plpgsql
@@ -84,21 +110,31 @@ create or replace function :schema.job_inherit_doubt(p_id uuid, p_started_by tex
 as $function$
 declare
   v_starter bytea := :schema.doubt_id(p_started_by);
+  v_start bytea := :schema.doubt_id('tick ' || p_id);
+  v_of_kind bytea := :schema.doubt_id(' of ' || p_started_by);
   v_doubt :schema.doubt;
   v_job :schema.operation;
 begin
-  select * into v_doubt from :schema.doubt where id in (v_starter, :schema.doubt_id('tick ' || p_id));
+  perform from :schema.doubt where id in (v_starter, v_start, v_of_kind);
   if not found then
     return;
   end if;
   select * into v_job from :schema.operation where id = p_id;
-  if p_started_by like '"%' then
+  v_of_kind := :schema.doubt_id(v_job.kind || ' of ' || p_started_by);
+  -- A parent may live for years, and its later children are new once its own doubt has ended.
+  if p_started_by ~ '^[0-9a-f-]{36}$' then
+    perform from :schema.operation where id = p_started_by::uuid and expires_at = 'infinity' and not :schema.doubt_is_whole(id);
+    v_of_kind := case when not found then v_of_kind end;
+  end if;
+  select * into v_doubt from :schema.doubt where id in (v_starter, v_start, v_of_kind) order by id = v_start desc, id = v_starter limit 1;
+  if v_doubt.id = v_starter and p_started_by like '"%' then
     -- The payload holds the job's key, which is often the id of its event. An encrypted one may hold anything.
     v_doubt.had_other_id := v_doubt.had_other_id
       and (v_job.payload !~ '^[[{]' or pg_catalog.strpos(v_job.payload, pg_catalog.btrim(p_started_by, '"')) > 0);
   elsif v_doubt.id = v_starter then
     -- The doubt of an operation may have ended, and its key may have been used again.
     select * into v_doubt.from_ms, v_doubt.to_ms, v_doubt.had_other_id from :schema.doubt_of(p_started_by::uuid);
+    v_doubt.only_money := not :schema.doubt_is_whole(p_started_by::uuid);
     -- The key of a child depends on when its parent was started, unless that is a child or a tick (src/domain/job/step/child-keys.ts).
     v_doubt.had_other_id := v_doubt.had_other_id or v_job.payload ~ '^encrypted:|[kK]ey":"child:' and exists (
       select from :schema.operation
@@ -106,8 +142,22 @@ begin
         and payload !~ '[kK]ey":"(child:|[^"]*@[0-9-]{10}T)');
   end if;
   if v_doubt.from_ms is not null and :schema.job_may_have_run(v_job, v_doubt.from_ms, v_doubt.to_ms) then
-    perform :schema.job_doubt(p_id, v_doubt.from_ms, v_doubt.to_ms, v_doubt.had_other_id);
+    perform :schema.job_doubt(p_id, v_doubt.from_ms, v_doubt.to_ms, v_doubt.had_other_id, v_doubt.only_money);
   end if;
+end
+$function$;
+
+-- Whether a job with this id may have run in a lost window, and has not been started since.
+create or replace function :schema.doubt_has_start(p_id uuid)
+  returns boolean
+  language plpgsql
+  stable
+  set enable_seqscan to 'off'
+as $function$
+declare
+  v_start bytea := :schema.doubt_id('tick ' || p_id);
+begin
+  return exists (select from :schema.doubt where id = v_start);
 end
 $function$;
 
@@ -121,7 +171,8 @@ as $function$
   select p_job.fence > 0 or :schema.doubt_is_outlasted(p_job.created_at, p_job.due_at, p_from_ms, p_to_ms) is not true
 $function$;
 
--- p_name is an operation or a message as in operation.started_by, or `tick ` and the id of a job that a schedule may start.
+-- p_name is an operation or a message as in operation.started_by, or `tick ` and the id of a job that may be started again.
+-- `KIND of STARTER` says that this starter has started a lost job of the kind, and ` of STARTER` that there is such a kind.
 -- It is hashed, because the id of a message may be personal data.
 create or replace function :schema.doubt_id(p_name text)
   returns bytea
@@ -133,14 +184,15 @@ $function$;
 
 -- After a second restore, the window spans both.
 create or replace function :schema.doubt_add(p_name text, p_from_ms bigint, p_to_ms bigint,
-    p_had_other_id boolean)
+    p_had_other_id boolean, p_only_money boolean)
   returns void
   language plpgsql
 as $function$
 begin
-  insert into :schema.doubt as known (id, from_ms, to_ms, had_other_id)
-    values (:schema.doubt_id(p_name), p_from_ms, p_to_ms, p_had_other_id)
-    on conflict (id) do update set from_ms = least(known.from_ms, p_from_ms), to_ms = greatest(known.to_ms, p_to_ms);
+  insert into :schema.doubt as known (id, from_ms, to_ms, had_other_id, only_money)
+    values (:schema.doubt_id(p_name), p_from_ms, p_to_ms, p_had_other_id, p_only_money)
+    on conflict (id) do update set from_ms = least(known.from_ms, p_from_ms), to_ms = greatest(known.to_ms, p_to_ms),
+      only_money = known.only_money and p_only_money;
 end
 $function$;
 
@@ -187,7 +239,8 @@ begin
   if not v_lost.r_had_other_id and new.name <> 'batch' then
     v_same := :schema.doubt_same_events(new.operation_id, v_lost.r_from_ms, v_lost.r_to_ms);
   end if;
-  perform :schema.doubt_add(pg_catalog.to_json(added.id)::text, v_lost.r_from_ms, v_lost.r_to_ms, added.id::uuid <> all(v_same))
+  perform :schema.doubt_add(pg_catalog.to_json(added.id)::text, v_lost.r_from_ms, v_lost.r_to_ms, added.id::uuid <> all(v_same),
+      not :schema.doubt_is_whole(new.operation_id))
     from (
       select link ->> 0 from pg_catalog.json_array_elements(new.links::json -> 1) link
       union
