@@ -1,5 +1,5 @@
 // Written by `npm run schema`, which raises the revision if the checksum of the functions has changed.
 export const REVISION = {
-  revision: 11,
-  checksum: '5aaa5e199257523b3d9e69ec3ce7b46a5ea184002dd997c402cd913ae9e09c4c',
+  revision: 12,
+  checksum: 'dba07046ff9d8c8c57d0f575d2cbb447320c4e12d995662858d0be249187a043',
 }
