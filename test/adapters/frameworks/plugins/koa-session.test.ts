@@ -19,7 +19,7 @@ test.for([
   app.use(session({ store }, app))
   app.use(idempotency(createOnce({ store: memory(), quiet: true }), { scope: () => 'ann', operation: 'POST /orders' }))
   app.use((ctx) => {
-    ctx['session'].cart = []
+    ctx['session'].cart = ''
     throw Object.assign(new Error('refused'), { status: thrown })
   })
   const handle = app.callback()
