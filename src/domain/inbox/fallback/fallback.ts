@@ -43,9 +43,9 @@ export type NotApplied =
 export interface FallbackSettings extends RetryLimits {
   /** Only waiting messages of these types hold back their keys; undefined if all do. */
   readonly holdingTypes?: readonly string[] | undefined
-  readonly stopKeyOnQuarantine: boolean
-  readonly otherTypes: string
-  readonly handlerFor: (type: string) => unknown
+  readonly stopKeyOnQuarantine?: boolean | undefined
+  /** Whether `otherTypes` sends this type to quarantine. */
+  readonly quarantinesType: (type: string) => boolean
   /** A message that waits for another one is due again after this time. */
   readonly pollMs: number
   readonly secrets?: FingerprintSecrets | undefined
@@ -374,9 +374,9 @@ export class Fallback<Tx> {
 
   /** With the other reasons, the handler or a mark has decided about the message. (I8) */
   #stopsKey({ key, message }: Envelope, reason: InboxQuarantineReason): boolean {
-    const { stopKeyOnQuarantine, otherTypes, handlerFor } = this.#settings
+    const { stopKeyOnQuarantine, quarantinesType } = this.#settings
     if (!stopKeyOnQuarantine || key === undefined) return false
-    if (reason === 'refused') return otherTypes === 'quarantine' && handlerFor(message.type) === undefined
+    if (reason === 'refused') return quarantinesType(message.type)
     return reason === 'exhausted' || reason === 'undecodable'
   }
 

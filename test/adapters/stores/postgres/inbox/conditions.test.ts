@@ -98,7 +98,7 @@ test.each([
       wakes: [],
     }),
   ],
-  ['waitingFingerprints', waiting.waitingFingerprints({ ids: [randomUUID()] })],
+  ['waitingFingerprints', waiting.waitingFingerprints({ fingerprints: [], ids: [randomUUID()] })],
 ])('%s limits its wait for locks', async (_name, statement) => {
   const client = await session('begin')
   await client.query(statement)
