@@ -161,3 +161,13 @@ test.for<[string, () => RequestHandler[]]>([
   expect((await call()).headers['idempotent-replayed']).toBe('true')
   expect(codes).toEqual([])
 })
+
+test('a fetch handler may assign a member that its host has put on the request', async () => {
+  const route = onFetch(once, OPTIONS, (request) => Response.json(Object.assign(request, { user: ANN }).user))
+  const request = new Request('http://127.0.0.1/orders', {
+    method: 'POST',
+    headers: { 'idempotency-key': 'tap-7' },
+    body: '{}',
+  })
+  expect(await (await route(Object.assign(request, { user: { id: 'guest' } }))).json()).toEqual(ANN)
+})

@@ -8,7 +8,15 @@ import { ageKeys, memory } from '../../tools/testing/index.ts'
 
 const OFFLINE = { horizon: { clientOfflineMs: 180 * DAY_MS } }
 
-test.for<[string, number, Pick<OnceOptions<unknown>, 'horizon'>, Partial<RouteOptions<Request>>, number]>([
+test.for<
+  [
+    string,
+    number,
+    Pick<OnceOptions<unknown>, 'horizon'>,
+    Pick<RouteOptions<Request>, 'horizonMs' | 'responseRetentionMs'>,
+    number,
+  ]
+>([
   ['no horizon', 2, {}, {}, 409],
   ['the horizon of createOnce', 179, OFFLINE, {}, 200],
   ["the route's horizon, below the default retention", 6, {}, { horizonMs: 7 * DAY_MS }, 200],

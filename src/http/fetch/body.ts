@@ -81,7 +81,8 @@ function withMembers(made: Request, raw: Request): Request {
         const value: unknown = Reflect.get(raw, name)
         return typeof value === 'function' ? (value.bind(raw) as unknown) : value
       }
-      Object.defineProperty(made, name, { configurable: true, enumerable: true, get })
+      const set = (value: unknown) => void Reflect.set(raw, name, value)
+      Object.defineProperty(made, name, { configurable: true, enumerable: true, get, set })
     }
   }
   return made

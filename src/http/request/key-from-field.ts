@@ -63,7 +63,7 @@ function withDigits(text: string): unknown {
 
 function keyOf(value: unknown): ParsedKey {
   if (value === undefined || value === null || value === '') return { error: 'missing' }
-  const key = typeof value === 'bigint' || Number.isSafeInteger(value) ? String(value as number) : value
+  const key = typeof value === 'bigint' || (typeof value === 'number' && !isRounded(value)) ? String(value) : value
   if (typeof key !== 'string' || !ASCII.test(key)) return { error: 'malformed' }
   return key.length > KEY_LENGTH_MAX ? { error: 'too_long' } : { key }
 }

@@ -85,6 +85,7 @@ const STATES: Readonly<Record<StandstillState | FindingState, Watched>> = {
   'not-captured': age('outbox', 'not-captured', 'OnceDebeziumStopped'),
   'connector-stopped': age('outbox', 'connector-stopped', 'OnceDebeziumStopped'),
   'commits-lost': level('operations', 'standstills{place="operations",state="commits-lost"}', 1, 'OnceCommitsLost'),
+  'server-check': DUE,
   'dead-letters': level('inbox', 'queue_dead_letters', 1, 'OnceNeedsRepair'),
 }
 /** `list` shows these one by one, and sums them up. Any other state needs a table of groups. */

@@ -2,12 +2,11 @@
 import { randomUUID } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
-import type { Store } from '../../../src/contracts/store/store.ts'
 import type { RouteOptions } from '../../../src/http/options.ts'
-import { createOnce } from '../../../src/index.ts'
+import { createOnce, type OnceOptions } from '../../../src/index.ts'
 
-export function countedRefusalCases(open: () => Promise<Store<unknown>>): void {
-  async function signIn(options: Partial<RouteOptions<Request>>) {
+export function countedRefusalCases(open: () => Promise<OnceOptions<unknown>['store']>): void {
+  async function signIn(options: Pick<RouteOptions<Request>, 'commitOn'>) {
     const codes: string[] = []
     const once = createOnce({ store: await open(), onEvent: ({ code }) => codes.push(code) })
     const miss = once.define('miss', { key: (id: string) => id, handler() {} })

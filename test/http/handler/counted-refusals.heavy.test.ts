@@ -10,6 +10,6 @@ describe.skipIf(sharedMongo === undefined)('on MongoDB', () => {
     onTestFinished(() => database.close())
     const store = mongodb(database.db)
     await createOnce({ store }).migrate()
-    return store
+    return store as never
   })
 })

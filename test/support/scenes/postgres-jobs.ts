@@ -1,7 +1,6 @@
 /** Leased operations on a database of their own, for tests that are specific to PostgreSQL. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
-import { PostgresMoves } from '../../../src/adapters/stores/postgres/admin/move/store.ts'
 import { Connections } from '../../../src/adapters/stores/postgres/connection/connection-limiter.ts'
 import type { PostgresSettings } from '../../../src/adapters/stores/postgres/connection/store-settings.ts'
 import { PostgresJobs } from '../../../src/adapters/stores/postgres/job/store.ts'
@@ -28,8 +27,8 @@ export function jobsOn(
   connections: Connections<pg.PoolClient>,
   settings: PostgresSettings,
 ): PostgresJobs<pg.PoolClient> {
-  const [moves, progress] = [new PostgresMoves(pool, settings), new PostgresProgress(connections, settings)]
-  return new PostgresJobs(pool, pool.options.max, connections, settings, watchOf({ pool, settings, moves, progress }))
+  const progress = new PostgresProgress(connections, settings)
+  return new PostgresJobs(pool, pool.options.max, connections, settings, watchOf({ pool, settings, progress }))
 }
 
 export async function openJobs(): Promise<JobsDatabase> {
