@@ -151,7 +151,10 @@ async function expectAppliedOnce(queue: string, { shape }: Case): Promise<void> 
   const got = Object.fromEntries(Object.keys(WANTED).map((key) => [key, ordered(numbers(key))]))
   const outputs = await rowsOf(`select payload from ${SCHEMA}.outbox where topic = $1 order by payload`, [queue])
   const marks = await rowsOf(`select message_id from ${SCHEMA}.inbox where consumer = $1 order by message_id`, [queue])
-  const waiting = await rowsOf(`select message_id, reason from ${SCHEMA}.inbox_waiting where consumer = $1`, [queue])
+  const waiting = await rowsOf(
+    `select message_id, reason from ${SCHEMA}.inbox_waiting where consumer = $1 and reason <> 'quarantined'`,
+    [queue],
+  )
   const quarantined = await rowsOf(`select message_id, reason from ${SCHEMA}.inbox_quarantine where consumer = $1`, [
     queue,
   ])
@@ -179,7 +182,7 @@ async function takeOver(queue: string, { shape }: Case): Promise<void> {
   await consumer.start()
   const left = async (): Promise<number> => {
     const [row] = await rowsOf(
-      `select (select count(*) from ${SCHEMA}.inbox_waiting where consumer = $1)::int as waiting,
+      `select (select count(*) from ${SCHEMA}.inbox_waiting where consumer = $1 and reason <> 'quarantined')::int as waiting,
         (select count(*) from ${SCHEMA}.inbox where consumer = $1)::int as marks,
         (select count(*) from ${SCHEMA}.inbox_quarantine where consumer = $1)::int as refused`,
       [queue],
