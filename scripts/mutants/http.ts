@@ -165,8 +165,8 @@ export const httpMutants: readonly Mutant[] = [
   }),
   ...inFile('src/http/handler/unprotected-writes.ts', {
     'late-read-after-a-timeout-answer-is-sent': [
-      'status < 500 && status !== 408',
-      'true',
+      'work.allowsLateReads = isRefusal(status)',
+      'work.allowsLateReads = true',
       'test/adapters/stores/postgres/guarded/late-queries.test.ts',
       'a read is refused too',
     ],

@@ -11,7 +11,7 @@ export const rightDefaultMutants: readonly Mutant[] = [
   }),
   ...inFile('src/domain/job/step/failure-rows.ts', {
     'step-runs-after-compensation': [
-      'return result !== FORGOTTEN.awaitsRedrive',
+      'return row.result !== FORGOTTEN.awaitsRedrive',
       'return true',
       JOBS,
       'the write that parks',

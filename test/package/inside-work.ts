@@ -284,6 +284,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'ledger.entry': joins(() => ledger.entry('missing')),
     'ledger.balance': joins(() => ledger.balance('ann', 'EUR')),
     'ledger.balances': joins(() => ledger.balances('ann')),
+    'ledger.hold': joins(() => ledger.hold('ann')),
     'ledger.in': local((tx) => ledger.in(tx)),
     'ledgerIn.post': joins((tx) => ledger.in(tx).post(entry())),
     'ledgerIn.reverse': joins((tx) => ledger.in(tx).reverse(reversible[1], { id: randomUUID() })),

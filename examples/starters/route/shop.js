@@ -27,7 +27,7 @@ export function openShop(pool, sendMail) {
   })
 
   app.post('/orders', idempotency(once, { scope: (req) => req.user.id }), async (req, res) => {
-    const { tx, downstreamKey } = onceOf(once, req) // tx: your pg client, in the response's transaction
+    const { tx, downstreamKey } = onceOf(once, req) // tx: your pg client, in the transaction
     const id = downstreamKey('order') // a UUID that every retry gets, even after a restore
     const insert = 'insert into orders (id, cents) values ($1, $2) returning *'
     const [order] = (await tx.query(insert, [id, req.body.cents])).rows

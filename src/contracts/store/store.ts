@@ -48,6 +48,8 @@ export interface Store<Tx> extends WithJobs {
   callerLeft?(): void
   /** @internal Takes the reporter for warnings of the store's own background work. */
   reportTo?(reporter: Reporter): void
+  /** @internal If the check of a new server lasts: for how long the claims of this process have waited for it. */
+  lastingCheckMs?(): number | undefined
   /** @internal A `once` that has called `reportTo` has closed. Never rejects. */
   signOff?(): Promise<void>
   /** Creates or updates the tables. Safe to call in several processes at once. */

@@ -6,7 +6,6 @@
  * @module
  */
 
-import { CHECK_LASTS_MS } from '../../contracts/store/admin/lost-commits.ts'
 import { detached } from '../../shared/detach-async-context.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import type { Counters } from '../../shared/events/counters.ts'
@@ -67,8 +66,8 @@ export class Health {
       return { kind: part.kind, name: part.name, state: isCutOff ? 'storeUnavailable' : state, ...stall } as const
     })
     const reason = registry.isClosing ? 'CLOSING' : failure
-    const serverCheckMs = store.jobs.serverCheckMs?.() ?? 0
-    return { ready: reason === undefined, reason, ...(serverCheckMs >= CHECK_LASTS_MS && { serverCheckMs }), parts }
+    const serverCheckMs = store.lastingCheckMs?.()
+    return { ready: reason === undefined, reason, ...(serverCheckMs !== undefined && { serverCheckMs }), parts }
   }
 
   #ask(): void {

@@ -90,7 +90,8 @@ function named(write: string | undefined): string {
 
 /** No default is right for both a count of wrong passwords and the rows of a refused sign-up, so the application has to know. */
 export function reportLostCount<Tx>(engine: Engine<Tx>, route: string, tx: Tx, status: number): void {
-  if (!COUNTED.includes(status) || !mayHaveWritten(engine.store, tx)) return
+  if (!COUNTED.includes(status)) return
+  if (engine.store.operations.isUsed?.(tx) !== true && workInTransaction()?.joined?.hasChanges !== true) return
   engine.reporter.report(
     'refusal-rolled-back',
     `${route} answered ${status} after a write, which was rolled back. If it counts wrong passwords or requests, nothing is counted: ` +

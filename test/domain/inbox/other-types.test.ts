@@ -30,7 +30,7 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
       await before.stop()
       expect(versions).toEqual([1])
       await scene.publish(message('paid', 5), message('packed', 6), message('paid', 7))
-      await scene.consume({ ...options, otherTypes })
+      await scene.consume({ ...options, otherTypes, stopKeyOnQuarantine: otherTypes === 'ignore' })
       await eventually('the last one is applied', () => scene.reported('applied').some(({ id }) => id === 'm-7'))
       expect(versions).toEqual([1, 3, 5, 7])
       expect({

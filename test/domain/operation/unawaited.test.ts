@@ -1,6 +1,8 @@
 /** Works that do not wait for their statements, or not at once, and the error of one that fails. */
+import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
 import type { ConsumerEvent, LiveWorkContext } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -17,7 +19,7 @@ beforeAll(async () => {
 afterAll(() => db.close())
 
 const scope = ['acme', 'orders.create']
-type Work = (context: LiveWorkContext<pg.PoolClient>, ref: string) => unknown
+type Work = (context: Pick<LiveWorkContext<pg.PoolClient>, 'tx' | 'now'>, ref: string) => unknown
 
 const PLAIN = "insert into orders (ref) values ('plain')"
 
@@ -71,8 +73,10 @@ describe.each(POOLS)('%s pool', (pool, config) => {
     const once = db.once(config)
     const ref = `${pool} ${name}`
     const run = () =>
-      once.transaction({ scope, key: ref, payload: null }, (context) =>
-        Promise.resolve(work(context, ref)).then(() => 'done'),
+      once.transaction(
+        { scope, key: ref, payload: null },
+        (context) => Promise.resolve(work(context, ref)).then(() => 'done'),
+        { optimistic: true },
       )
     expect(await run()).toMatchObject({ value: 'done', replayed: false })
     expect(await run()).toMatchObject({ value: 'done', replayed: true })

@@ -12,18 +12,17 @@ const CONFLICT = new Error('write conflict')
 test.for([
   [{ asksFirst: true }, 1],
   [{}, 2],
-] as const)('with the traits %j, a repeat starts the work %i time(s) in all', async ([traits, expected]) => {
-  const whole = memory()
-  const once = createOnce({ store: { ...bareStore(whole, traits), inbox: whole.inbox } })
-  const starts = { work: 0, handler: 0 }
-  const inbox = once.inbox({ name: 'billing', handle: () => void starts.handler++ })
-  for (let calls = 0; calls < 2; calls++) {
-    await once.transaction(ORDER, () => starts.work++)
-    await inbox.receive({ id: 'm-1', body: {} })
-  }
-  expect(starts.work).toBe(expected)
-  expect(starts.handler).toBeLessThanOrEqual(expected)
-})
+] as const)(
+  'with the traits %j, a handler without `eager` starts %i time(s) for two deliveries',
+  async ([traits, expected]) => {
+    const whole = memory()
+    const once = createOnce({ store: { ...bareStore(whole, traits), inbox: whole.inbox } })
+    let starts = 0
+    const inbox = once.inbox({ name: 'billing', eager: false, handle: () => void starts++ })
+    for (let calls = 0; calls < 2; calls++) await inbox.receive({ id: 'm-1', body: {} })
+    expect(starts).toBe(expected)
+  },
+)
 
 test.for([
   [{ exclusive: false }, 1],

@@ -104,9 +104,9 @@ const reportsWith = (pool: pg.Pool, use: () => Promise<unknown>) =>
 test('a read through the plain pool of the store is not reported, and a refused write is, even if the handler catches it', async () => {
   const pool = newPool()
   expect(await reportsWith(pool, () => pool.query('select 1'))).toEqual([])
-  expect(await reportsWith(pool, () => pool.query(insert).catch(() => {}))).toEqual([
+  expect(await reported(() => pool.query(insert).catch(() => {}), {}, 500, pool)).toContainEqual(
     expect.stringMatching(/^pool-beside-transaction: A write \(insert into written\) .* was refused/),
-  ])
+  )
 })
 
 test('a second pool of the same database is reported, with or without a store of its own', async () => {

@@ -90,7 +90,8 @@ async function restoreLostSteps<Tx>(
 /** Without its operation, the caller's retry would make the calls again. A finished operation keeps its key, so nothing is stored then. */
 async function startAgain(jobs: Jobs, start: NewJob | undefined, { byName }: WrittenSteps, leaseMs: number) {
   if (start === undefined || ![...byName.values()].some(({ row }) => row?.type === 'effect')) return undefined
-  requireStored((await jobs.claim(start, leaseMs)).kind)
+  // A claim would wait for the check of the new server.
+  requireStored(await jobs.enqueue(start, leaseMs))
   return await jobs.find(start.id)
 }
 

@@ -1,5 +1,5 @@
 -- New operations. With a leaseMs above 0 the insert is also the first claim; with 0 the job waits for a worker.
--- A job that may be in doubt is left to job.insert_caused, and so is a claim before the check of a new server.
+-- A job that may be in doubt is left to job.insert_caused. A claim waits for the check of a new server.
 -- A claim in a paused kind is busy. `starts` has the start of each stored operation by its id, in milliseconds.
 --
 -- A batch sends one array for each column (./parameters.ts). Each array is wrapped in a subquery to hide its length. Otherwise
@@ -8,7 +8,7 @@
 
 -- name: job.insert
 -- columns: flags, starts
--- Returns a letter for each row: s = stored, b = busy, d = may be in doubt. Fails as a whole if one of the rows exists.
+-- Returns a letter for each row: s = stored, b = busy, u = unchecked, d = may be in doubt. Fails as a whole if one of the rows exists.
 with given as materialized (
   select place, id, token, key_id, fingerprint, member_digests, kind, payload, trace, has_line, compensates_early,
     coalesce(mode, (:mode:: :schema.operation_fingerprint_mode[])[1]) as mode,
@@ -20,8 +20,8 @@ with given as materialized (
     case when kind is not null then coalesce(retention_ms, (:retentionMs::bigint[])[1]) end as retention_ms,
     pg_catalog.pg_try_advisory_xact_lock_shared(key_lock)
       and (coalesce(lease_ms, (:leaseMs::bigint[])[1]) = 0 or :schema.job_is_paused(kind) is not true) as free,
-    (coalesce(lease_ms, (:leaseMs::bigint[])[1]) = 0 or (select :schema.server_is_open()))
-      and ((select pg_catalog.pg_relation_size(':schema.doubt'::regclass) = 0) or not :schema.doubt_has_start(id)) as is_sure
+    case when coalesce(lease_ms, (:leaseMs::bigint[])[1]) > 0 and not (select :schema.server_is_open()) then 'u'
+      when (select pg_catalog.pg_relation_size(':schema.doubt'::regclass) > 0) and :schema.doubt_has_start(id) then 'd' end as obstacle
   from unnest(
     (select :id::uuid[]), (select :keyLock::bigint[]), (select :token::uuid[]),
     (select :mode:: :schema.operation_fingerprint_mode[]), (select :keyId::text[]), (select :fingerprint::bytea[]),
@@ -42,17 +42,17 @@ with given as materialized (
     due_at, member_digests, trace, retention_ms, compensates_early,
     case when has_line then case when due_at <= pg_catalog.clock_timestamp() then due_at else '-infinity' end end
   from given
-  where free and is_sure and :schema.sees_records()
+  where free and obstacle is null and :schema.sees_records()
   order by place
   returning id, created_at
 )
-select pg_catalog.string_agg(case when not free then 'b' when is_sure then 's' else 'd' end, '' order by place) as flags,
+select pg_catalog.string_agg(case when free then coalesce(obstacle, 's') else 'b' end, '' order by place) as flags,
   (select pg_catalog.json_object_agg(id, pg_catalog.floor(extract(epoch from created_at) * 1000))::text from stored) as starts
 from given;
 
 -- name: job.insert_new
 -- columns: flags, starts
--- Skips rows that exist, which is slower. Returns a letter for each row: s = stored, b = busy, d = may be in doubt, x = expired, e = exists.
+-- Skips rows that exist, which is slower. Returns a letter for each row: s = stored, b = busy, u = unchecked, d = may be in doubt, x = expired, e = exists.
 with given as materialized (
   select place, id, token, key_id, fingerprint, member_digests, kind, payload, trace, has_line, compensates_early,
     coalesce(mode, (:mode:: :schema.operation_fingerprint_mode[])[1]) as mode,
@@ -64,8 +64,8 @@ with given as materialized (
     case when kind is not null then coalesce(retention_ms, (:retentionMs::bigint[])[1]) end as retention_ms,
     pg_catalog.pg_try_advisory_xact_lock_shared(key_lock)
       and (coalesce(lease_ms, (:leaseMs::bigint[])[1]) = 0 or :schema.job_is_paused(kind) is not true) as free,
-    (coalesce(lease_ms, (:leaseMs::bigint[])[1]) = 0 or (select :schema.server_is_open()))
-      and ((select pg_catalog.pg_relation_size(':schema.doubt'::regclass) = 0) or not :schema.doubt_has_start(id)) as is_sure
+    case when coalesce(lease_ms, (:leaseMs::bigint[])[1]) > 0 and not (select :schema.server_is_open()) then 'u'
+      when (select pg_catalog.pg_relation_size(':schema.doubt'::regclass) > 0) and :schema.doubt_has_start(id) then 'd' end as obstacle
   from unnest(
     (select :id::uuid[]), (select :keyLock::bigint[]), (select :token::uuid[]),
     (select :mode:: :schema.operation_fingerprint_mode[]), (select :keyId::text[]), (select :fingerprint::bytea[]),
@@ -86,7 +86,7 @@ with given as materialized (
     due_at, member_digests, trace, retention_ms, compensates_early,
     case when has_line then case when due_at <= pg_catalog.clock_timestamp() then due_at else '-infinity' end end
   from given
-  where free and is_sure and :schema.sees_records()
+  where free and obstacle is null and :schema.sees_records()
   order by place
   on conflict (id) do nothing
   returning id, created_at
@@ -95,7 +95,7 @@ select pg_catalog.string_agg(
   case
     when stored.id is not null then 's'
     when not given.free then 'b'
-    when not given.is_sure then 'd'
+    when given.obstacle is not null then given.obstacle
     when (select expires_at <= pg_catalog.clock_timestamp() from :schema.operation where id = given.id) then 'x'
     else 'e'
   end, '' order by given.place) as flags,
@@ -105,7 +105,7 @@ left join stored on stored.id = given.id;
 
 -- name: job.insert_1
 -- columns: flags, starts
--- Returns no row if the operation exists, may be in doubt, or has a busy key.
+-- Returns no row if the operation exists, or meets an obstacle that job.insert_new names.
 insert into :schema.operation (
   id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope, kind, kind_version, payload,
   outcome_version, expires_at, failures, fence, claims, lease_until, due_at, member_digests, trace, retention_ms, compensates_early,

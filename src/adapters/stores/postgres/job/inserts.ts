@@ -15,13 +15,14 @@ import { StatementBatcher } from './statement-batcher.ts'
 
 export type InsertAnswer = 'stored' | 'exists' | 'busy' | 'unresolved'
 /** A number is the start of the stored operation. */
-type Inserted = Exclude<InsertAnswer, 'stored'> | 'mayBeInDoubt' | number
+type Inserted = Exclude<InsertAnswer, 'stored'> | 'mayBeInDoubt' | 'unchecked' | number
 
 /** Letters of the statements over several rows. */
 const NOT_STORED: Readonly<Record<string, Inserted | 'expired'>> = {
   b: 'busy',
   d: 'mayBeInDoubt',
   e: 'exists',
+  u: 'unchecked',
   x: 'expired',
 }
 const CAUSED: Readonly<Record<string, InsertAnswer>> = { s: 'stored', b: 'busy', e: 'exists' }

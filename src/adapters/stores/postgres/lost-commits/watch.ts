@@ -146,16 +146,21 @@ export class Watch {
 
   /** Sends a statement that calls `server_is_checked`. Returns undefined if it has to wait. */
   async afterCheck<T>(send: () => Promise<T>): Promise<T | undefined> {
-    let sent = await send().catch(unlessUnchecked)
-    if (sent === undefined) {
-      this.#checking ??= detached(() => this.#check()).finally(() => {
-        this.#checking = undefined
-      })
-      if (await this.#checking) sent = await send().catch(unlessUnchecked)
-    }
-    const atMs = performance.now()
-    this.#held = sent === undefined ? { sinceMs: atMs - (this.heldMs ?? 0), atMs } : undefined
+    const sent = await send().catch(unlessUnchecked)
+    if (sent === undefined) return (await this.check()) ? await send().catch(unlessUnchecked) : undefined
+    this.#held = undefined
     return sent
+  }
+
+  /** Takes one turn in the check of a new server. Returns whether claims may go on. */
+  async check(): Promise<boolean> {
+    this.#checking ??= detached(() => this.#check()).finally(() => {
+      this.#checking = undefined
+    })
+    const isOpen = await this.#checking
+    const atMs = performance.now()
+    this.#held = isOpen ? undefined : { sinceMs: atMs - (this.heldMs ?? 0), atMs }
+    return isOpen
   }
 
   #load(): Promise<Witness> {
