@@ -72,14 +72,15 @@ describe.each(POOLS)('%s pool', (pool, config) => {
     const seen = watch()
     const once = db.once(config)
     const ref = `${pool} ${name}`
-    const run = () =>
-      once.transaction(
-        { scope, key: ref, payload: null },
-        (context) => Promise.resolve(work(context, ref)).then(() => 'done'),
-        { optimistic: true },
-      )
-    expect(await run()).toMatchObject({ value: 'done', replayed: false })
-    expect(await run()).toMatchObject({ value: 'done', replayed: true })
+    const options = { scope: () => scope, operation: 'POST /orders', gate: 'first-statement' } as const
+    const route = idempotency(once, options, async (_, context) => {
+      await work(context, ref)
+      return new Response('done')
+    })
+    const headers = { 'idempotency-key': randomUUID() }
+    const isReplayed = async () =>
+      (await route(new Request('http://127.0.0.1/', { method: 'POST', headers }))).headers.has('idempotent-replayed')
+    expect([await isReplayed(), await isReplayed()]).toEqual([false, true])
     const { unhandled, refused } = await seen()
     expect(unhandled).toEqual([])
     // Half of them are the repeat's.
