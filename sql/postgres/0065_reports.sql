@@ -34,7 +34,7 @@ alter table :schema.doubt
 -- Reports that came before this migration had no content.
 update :schema.server_start set has_gap = true;
 
--- A new database lacks one of them, and postgres.js prints each notice.
+-- A new database lacks one of them, and psql and postgres.js print each notice.
 set local client_min_messages to warning;
 drop function if exists :schema.job_doubt(uuid, bigint, bigint, boolean);
 drop function if exists :schema.doubt_add(text, bigint, bigint, boolean);

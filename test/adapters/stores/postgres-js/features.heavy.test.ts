@@ -321,12 +321,13 @@ describe.for(variants)('postgres.js $major, $name', ({ major, connect }) => {
       () => reserved((one) => rowsOfCursor(one`select 1 as n`)),
       () => sql`select ${plain`1`} as n`,
     ]
-    await once.transaction({ scope: 'shop', key: randomUUID(), payload: null }, async () => {
+    const work = once.transaction({ scope: 'shop', key: randomUUID(), payload: null }, async () => {
       for (const write of writes) await expect(async () => await write()).rejects.toThrow(/tx.*guardedSql.*outside\(\)/)
       for (const read of reads) expect([...((await read()) as unknown[])]).toEqual([{ n: 1 }])
       await outside(() => add(plain, 'outside'))
       return null
     })
+    await expect(work).rejects.toMatchObject({ code: 'NOT_A_TRANSACTION' })
     expect(await names()).toEqual(['outside'])
   })
 })

@@ -198,12 +198,20 @@ test("the read-only role can write no table, also not through a function that ha
        and prosecdef and has_function_privilege(oid, 'execute')
      order by 1`,
   )
-  const reading = ['database_name', 'doubt_kept_until', 'has_sequence_behind', 'server_is_checked', 'server_now']
-  const guarded = ['origin_renew', 'server_check', 'server_doubt_starts', 'server_raise', 'server_see']
+  const reading = [
+    'database_name',
+    'doubt_kept_until',
+    'has_sequence_behind',
+    'server_check_ms',
+    'server_is_open',
+    'server_now',
+  ]
+  const guarded = ['origin_renew', 'server_check', 'server_raise', 'server_see', 'server_sign', 'server_take_report']
   expect(rows.map(({ name }) => name)).toEqual([...reading, ...guarded].sort())
   for (const call of [
     'server_see()',
-    `server_doubt_starts(gen_random_uuid(), '{}', 0, 0)`,
+    `server_take_report(gen_random_uuid(), '[]', true, 0, 0)`,
+    `server_sign(gen_random_uuid(), 0, '{}', true)`,
     'server_check(null, false)',
     'server_raise(null, null, null, null, null, false)',
   ])

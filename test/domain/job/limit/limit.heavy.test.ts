@@ -61,7 +61,7 @@ describe('postgres', () => {
     const limit = { name: 'model', concurrency: 2, perSecond: 1_000, costPerMinute: 1e6, cost: () => 30 }
     const names = ['free', 'paying']
     const kinds = names.map((name) => now.define(name, { handler, limit, whenCancelled: 'compensate' }))
-    const olds = names.map((name) => old.define(name, { handler, limit: { concurrency: 1 } }))
+    const olds = names.map((name) => old.define(name, { handler, limit: { concurrency: 1 }, whenCancelled: 'end' }))
     const jobOf = (key: string) => ({ scope: 'shop', key, payload: null })
     await kinds[0]?.start(jobOf('cancelled'))
     await kinds[0]?.cancel(jobOf('cancelled'))

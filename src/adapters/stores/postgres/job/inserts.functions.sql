@@ -51,8 +51,7 @@ begin
   if not found then
     return 'exists';
   end if;
-  -- The table has no page before the first restore, and its size costs less than a look-up.
-  if pg_catalog.pg_relation_size(':schema.doubt'::regclass) > 0 then
+  if :schema.doubt_is_used() then
     perform :schema.job_inherit_doubt(p_id, p_started_by);
   end if;
   return 'stored';

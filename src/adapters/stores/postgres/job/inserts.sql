@@ -21,7 +21,7 @@ with given as materialized (
     pg_catalog.pg_try_advisory_xact_lock_shared(key_lock)
       and (coalesce(lease_ms, (:leaseMs::bigint[])[1]) = 0 or :schema.job_is_paused(kind) is not true) as free,
     case when coalesce(lease_ms, (:leaseMs::bigint[])[1]) > 0 and not (select :schema.server_is_open()) then 'u'
-      when (select pg_catalog.pg_relation_size(':schema.doubt'::regclass) > 0) and :schema.doubt_has_start(id) then 'd' end as obstacle
+      when (select :schema.doubt_is_used()) and :schema.doubt_has_start(id) then 'd' end as obstacle
   from unnest(
     (select :id::uuid[]), (select :keyLock::bigint[]), (select :token::uuid[]),
     (select :mode:: :schema.operation_fingerprint_mode[]), (select :keyId::text[]), (select :fingerprint::bytea[]),
@@ -65,7 +65,7 @@ with given as materialized (
     pg_catalog.pg_try_advisory_xact_lock_shared(key_lock)
       and (coalesce(lease_ms, (:leaseMs::bigint[])[1]) = 0 or :schema.job_is_paused(kind) is not true) as free,
     case when coalesce(lease_ms, (:leaseMs::bigint[])[1]) > 0 and not (select :schema.server_is_open()) then 'u'
-      when (select pg_catalog.pg_relation_size(':schema.doubt'::regclass) > 0) and :schema.doubt_has_start(id) then 'd' end as obstacle
+      when (select :schema.doubt_is_used()) and :schema.doubt_has_start(id) then 'd' end as obstacle
   from unnest(
     (select :id::uuid[]), (select :keyLock::bigint[]), (select :token::uuid[]),
     (select :mode:: :schema.operation_fingerprint_mode[]), (select :keyId::text[]), (select :fingerprint::bytea[]),
@@ -121,7 +121,7 @@ from (
 ) timed
 where :schema.sees_records() and pg_catalog.pg_try_advisory_xact_lock_shared(:keyLock::bigint)
   and (:leaseMs::bigint = 0 or :schema.job_is_paused(:kind::text) is not true and :schema.server_is_open())
-  and (pg_catalog.pg_relation_size(':schema.doubt'::regclass) = 0 or not :schema.doubt_has_start(:id::uuid))
+  and not (:schema.doubt_is_used() and :schema.doubt_has_start(:id::uuid))
 on conflict (id) do nothing
 returning 's' as flags, pg_catalog.json_build_object(id, pg_catalog.floor(extract(epoch from created_at) * 1000))::text as starts;
 

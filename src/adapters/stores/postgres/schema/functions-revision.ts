@@ -1,5 +1,5 @@
 // Written by `npm run schema`, which raises the revision if the checksum of the functions has changed.
 export const REVISION = {
-  revision: 12,
-  checksum: 'dba07046ff9d8c8c57d0f575d2cbb447320c4e12d995662858d0be249187a043',
+  revision: 13,
+  checksum: '8a7c010e90bcf798fb5d2b357881b650320a03cfb9ffb6b92b7eccfccfb4582a',
 }

@@ -123,7 +123,7 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
   }
 
   async now(): Promise<Date> {
-    const { rows } = await this.query(sqlOf(this.#settings).now())
+    const { rows } = await this.#gated.query(sqlOf(this.#settings).now(), true)
     return new Date(Math.floor(Number(rows[0]?.['ms'])))
   }
 

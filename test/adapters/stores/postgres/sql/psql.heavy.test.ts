@@ -22,7 +22,7 @@ const BY_NAME: Readonly<Record<string, string>> = {
   tickIds: '[]',
   locks: '{}',
   'lost.accept to': '2026-03-01',
-  'lost.doubt_starts jobs': '{}',
+  'lost.report jobs': '[]',
   'lost.raise calls': '[]',
   outbox: 'effectively_once.outbox',
   audit: 'effectively_once.audit',

@@ -147,6 +147,14 @@ begin
 end
 $function$;
 
+-- The table has no page before the first restore, and its size costs less than a look-up.
+create or replace function :schema.doubt_is_used()
+  returns boolean
+  language sql
+as $function$
+  select pg_catalog.pg_relation_size(':schema.doubt'::regclass) > 0
+$function$;
+
 -- Whether a job with this id may have run in a lost window, and has not been started since.
 create or replace function :schema.doubt_has_start(p_id uuid)
   returns boolean
