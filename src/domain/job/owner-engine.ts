@@ -39,7 +39,7 @@ export interface OwnerStore<Tx> extends Pick<Store<Tx>, 'operations' | 'outbox'>
     | 'steps'
     | 'output'
     | 'openGuarded'
-    | 'claim'
+    | 'enqueue'
     | 'writeStep'
     | 'changeEffect'
     | 'effect'
@@ -84,7 +84,7 @@ function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): O
     history: (id) => jobs.history(id),
     databaseName: () => jobs.databaseName(),
     find: (id) => jobs.find(id),
-    claim: (job, leaseMs) => jobs.claim(job, leaseMs),
+    enqueue: (job, delayMs) => jobs.enqueue(job, delayMs),
     takeOver: (job) => jobs.takeOver(job),
     release: (lease, release) => jobs.release(carrying(lease), release),
     steps: async (id, options) => (await jobs.steps(id, options)).map((step) => decryptedStep(step, id, ring)),
