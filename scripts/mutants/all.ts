@@ -14,6 +14,7 @@ import { exploreMutants } from './explore.ts'
 import { exportMutants } from './exports.ts'
 import { finishMutants } from './finish.ts'
 import { formMutants } from './forms.ts'
+import { guardAndReportMutants } from './guard-and-reports.ts'
 import { httpMutants } from './http.ts'
 import { joinedMutants } from './joined.ts'
 import { kafkaMutants } from './kafka.ts'
@@ -50,6 +51,7 @@ export const mutants: readonly Mutant[] = [
   ...leasedMutants,
   ...workerMutants,
   ...newServerMutants,
+  ...guardAndReportMutants,
   ...joinedMutants,
   ...startMutants,
   ...schemaMutants,

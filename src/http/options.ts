@@ -186,7 +186,8 @@ export interface RouteOptions<Req> extends LateRepeatOptions {
    *
    * @remarks
    * The value of a field is an integer of any size, or 1 to 255 ASCII characters. With `form`, this option renames the hidden field, whose value
-   * must not contain quotes, `<`, `>` or `&`. If callers compress their bodies, put the parser before the guard.
+   * must not contain quotes, `<`, `>` or `&`. If callers compress their bodies, put the parser before the guard, and for integers
+   * above 2^53 after it.
    */
   readonly keyFrom?: KeyFrom | undefined
   /**

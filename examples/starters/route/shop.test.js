@@ -6,7 +6,10 @@ import { openShop, TABLES } from './shop.js'
 test('an order that is sent twice is placed once, and gets one mail', async (t) => {
   const mails = []
   const pool = pglite(undefined, { quiet: true })
-  const { once, app } = openShop(pool, async (order) => void mails.push(order))
+  const { once, app } = openShop(pool, async (order, { idempotencyKey }) => {
+    mails.push(order)
+    return { id: idempotencyKey }
+  })
   await once.migrate()
   await pool.query(TABLES)
   const worker = await once.work()

@@ -156,7 +156,7 @@ function stepEntries(operation: LinkedOperation, step: StepRecord, times: StepLi
   if (name === RESTORED_STEP) {
     const text = doubtOf(operation)?.onlyMoney
       ? 'was due in a lost window, so its calls that move money without a key are in doubt'
-      : 'may have run in the window that a restore lost'
+      : 'may have run in the window that a fail-over or restore lost'
     return [entryOf(operation, 'inDoubt', `${operation.noun} ${text}`, { atMs })]
   }
   if (name === REJECTION_STEP)

@@ -197,6 +197,12 @@ export class RouteWarnings<Req> {
     )
   }
 
+  roundsKey(matched: Matched, field: string): void {
+    const route = this.#nameOf(matched)
+    const message = `${route} refused a key, because a body parser has rounded the integer in "${field}". Put the guard before that parser`
+    this.#reporter.report('middleware-order', message, `${route} ${field}`)
+  }
+
   formLacksKey(matched: Matched, field: string): void {
     const route = this.#nameOf(matched)
     const next = `Put <input type="hidden" name="${field}"> with a new random UUID into the form, each time it is rendered.`

@@ -6,6 +6,7 @@
 
 import type { Exchange, RequestBody } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
+import type { Matched } from '../reports/route-name.ts'
 import { type FormEntry, formEntries } from './form-entries.ts'
 import { hookBody } from './hook-body.ts'
 import { KEY_LENGTH_MAX, type ParsedKey } from './key.ts'
@@ -22,13 +23,16 @@ const MARKUP = /["'<>&]/
 export function fieldKey<Req>(
   policy: Policy<Req>,
   field: string,
-  { headers }: Pick<Exchange<unknown, unknown>, 'headers'>,
+  exchange: Pick<Exchange<unknown, unknown>, 'headers'> & Matched,
   body: RequestBody,
 ): FieldKey {
+  const { headers } = exchange
   const entries = formEntries(headers, body)
   if (entries === undefined) {
     const read = (parse?: typeof withDigits) => memberOf(hookBody(policy, { headers }, body, parse).json(), field)
     const value = read()
+    if (body.bytes === undefined && isRounded(value) && Number.isInteger(value))
+      policy.warnings.roundsKey(exchange, field)
     return { ...keyOf(isRounded(value) ? read(withDigits) : value), entries }
   }
   const [entry, another] = entries.filter(({ name }) => name === field)
