@@ -41,6 +41,8 @@ export interface Cluster {
   replace(fault: Fault, replacing: Replacing): Promise<Loss>
   /** Brings the old primary back as a secondary, and returns a remark for the run's line. */
   rejoin?(): Promise<string>
+  /** The starts of the certain losses that the database lists, in milliseconds since 1970. */
+  listedFrom?(): Promise<readonly number[]>
   /** @param since - Milliseconds since 1970. */
   marks(since: number): Promise<readonly Mark[]>
   /** The references of the open calls of jobs that are `unknown`, and that no worker will take again. */

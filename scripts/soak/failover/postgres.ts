@@ -33,6 +33,9 @@ const CLAIMS = `
   select id, fence, state, lease_until is not null as "isLeased" from effectively_once.operation o
   where kind is not null and fence > 0 and (expires_at = 'infinity' or created_at >= $1 or exists (
     select from effectively_once.step where operation_id = o.id and greatest(step.created_at, last_attempt_at) >= $1))`
+const LISTED = `
+  select position::json ->> 'from' as from from effectively_once.progress
+  where name = 'commits-lost' and position not like '%possible%'`
 const KEPT = 'select id from effectively_once.operation where id = any($1)'
 const END_CLIENTS = `
   select pg_terminate_backend(pid) from pg_stat_activity
@@ -85,6 +88,7 @@ export async function startCluster(): Promise<Cluster> {
       await standby.promote()
       return await takeOver(new Server(standby), fault)
     },
+    listedFrom: async () => (await primary.ask<{ from: string }>(LISTED)).map(({ from }) => Date.parse(from)),
     marks: (from) => primary.marks(from),
     async unknownCalls() {
       const calls = await primary.ask<CallRecord>(`${CALLS} and ${NEEDS_PERSON} and s.result is null`)

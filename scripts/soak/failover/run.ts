@@ -35,6 +35,8 @@ const LOOK_MS = 250
 /** Several times what is promised, because a busy machine is no failure. The run prints the times. */
 const RECOVERS_WITHIN_MS = 90_000
 const WARNS_WITHIN_MS = 20_000
+/** A process logs only so many causes of one warning, so later losses are read from the database's list. */
+const WARNINGS_MAX = 50
 
 /** Returns the exit code. */
 export async function soakFailovers(options: Options): Promise<number> {
@@ -147,7 +149,8 @@ class Run {
     const remark = (await cluster.rejoin?.()) ?? ''
     // A slower process may warn during the next fault, so the window says which one it means.
     const since = this.replacements.at(-1)?.replacedAt ?? 0
-    const isReported = () => fleet.lostFrom.some((from) => from > since && from <= replacedAt)
+    const listed = this.replacements.length < WARNINGS_MAX ? [] : ((await cluster.listedFrom?.()) ?? [])
+    const isReported = () => [...fleet.lostFrom, ...listed].some((from) => from > since && from <= replacedAt)
     if (mustBeReported({ ...fault, loss })) await until(isReported, WARNS_WITHIN_MS)
     this.replacements.push({ ...fault, loss, replacedAt, isReported, orders: this.#callers.keys.length })
     const lost = `lost ${loss.marks.length} rows and ${loss.calls.length} records of calls`

@@ -56,7 +56,7 @@ export const providerOf = (delivery: Call['delivery']): ProviderName =>
 export const orderOf = (reference: string): string => reference.replace(/\/.*/, '')
 
 /** Jobs that no caller repeats: a backlog, and jobs that wait. A fail-over touches few of them. */
-export const BULK = { prefix: 'bulk', queued: 40, perSecond: 5, waiting: 10, waitsMs: 12_000 } as const
+export const BULK = { prefix: 'bulk', queued: 40, perSecond: 8, waiting: 10, waitsMs: 12_000 } as const
 
 /** As an application that takes its order's id from a random UUID: a repeat of a lost request has another job. */
 export const hasRandomId = ({ key, route }: Pick<Request, 'key' | 'route'>): boolean =>
