@@ -134,7 +134,8 @@ event loop.`,
 
   OPERATION_PARKED: `
 **Cause.** The operation crashed its process 10 times (\`claimsMax\`) or failed 20 times (\`failuresMax\`). An operation can
-also be parked after [12 hours of waiting for a provider](jobs/steps.md#outages), or after a [refused call](payments/refunds.md).
+also be parked after [12 hours of waiting for a provider](jobs/steps.md#outages), after a [refused call](payments/refunds.md), for a result
+that is too large, or if it throws a step's error after a compensation. In that last case a redrive runs the step, so \`cancel\` it instead.
 
 **What to do.** See the reason, fix the cause, and let the operation continue (\`$ID\` is its id from \`list\`):
 
