@@ -297,13 +297,14 @@ describe.skipIf(sharedMongo === undefined)('Express with Mongoose', () => {
       if (way === 'db') await connection.db?.collection('orders').insertOne({})
       else await connection.getClient().withSession(async (session) => void (await Order.create([{}], { session })))
     }
-    await once.transaction(ORDER, async () => {
+    const work = once.transaction(ORDER, async () => {
       await Stock.insertMany([{ sku: 'jam' }])
       await outside(write)
       await connection.db?.collection('orders').findOne()
       expect(warnings).toEqual({})
       await expect(write()).rejects.toThrow(/orders\.insert.*tx.*joinMongoose.*outside\(\)/)
     })
+    await expect(work).rejects.toMatchObject({ code: 'NOT_A_TRANSACTION' })
     expect(await Order.countDocuments()).toBe(1)
   })
 
