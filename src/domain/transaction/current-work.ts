@@ -43,7 +43,7 @@ interface Running {
   isUndone?: boolean
   /** When it was rolled back, by `performance.now()`. */
   undoneAtMs?: number
-  /** Set by a route that has refused its request for good, so that no retry repeats the handler (./late-writes.ts). */
+  /** A route sets this when it has refused its request for good, so that no retry repeats the handler (./late-writes.ts). */
   isFinal?: boolean
   /** Names the route whose handler it is or runs in, for warnings. */
   route?: (() => string) | undefined
