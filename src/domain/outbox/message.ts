@@ -36,7 +36,8 @@ export interface Message {
    * - an event of a `handleBatch` with several jobs, of a lost refund job, or of a lost later run of `latest`;
    * - an event of a tick or job that is started again under a new secret or encryption key.
    *
-   * Two databases give equal events of the same tick the same id. If they publish to one consumer, name the sender in the payload.
+   * Two copies of a database, or two that 0.7.0 has created, give equal events of the same tick the same id. If they publish to one
+   * consumer, name the sender in the payload.
    */
   readonly id?: string | undefined
   /** Default `application/json`; required if the payload is bytes. */
@@ -148,14 +149,19 @@ export function toRow(message: Message, limits: OutboxLimits, operationId?: stri
 }
 
 /**
- * A new id begins like that of its operation, so a timeline finds that by the primary key. These 16 bits leave 15 candidates among a
- * million operations, and 106 random bits, or 80 derived ones.
+ * Every new id begins like that of its operation, so a timeline finds that by the primary key. These 16 bits leave 15 candidates among a
+ * million operations, and 80 derived bits for the event of a step.
  */
 export const SHARED_ID_CHARS = 4
+/**
+ * A random id shares 48 bits, and keeps 74 random ones. After lost commits, `doubt_origin` knows by them which events come from the
+ * repeat of a lost request.
+ */
+const ORIGIN_CHARS = 13
 
 function newId(operationId: string | undefined): string {
   const random = randomUUID()
-  return operationId === undefined ? random : operationId.slice(0, SHARED_ID_CHARS) + random.slice(SHARED_ID_CHARS)
+  return operationId === undefined ? random : operationId.slice(0, ORIGIN_CHARS) + random.slice(ORIGIN_CHARS)
 }
 
 /** Lane of a key: FNV-1a over its UTF-8 bytes, so that any program can compute it. */

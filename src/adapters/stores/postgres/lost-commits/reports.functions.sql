@@ -46,7 +46,7 @@ end
 $function$;
 
 -- Puts a reported job in doubt. If the database lacks it, it is in doubt when it is started again. It may then have another id, so
--- every job of its kind from its starter is in doubt too.
+-- every job of its kind from its starter is in doubt too. The repeat of a lost request gives its events other ids, but the same origin.
 create or replace function :schema.server_doubt_job(p_job :schema.server_report, p_from_ms bigint, p_to_ms bigint)
   returns void
   language plpgsql
@@ -55,14 +55,20 @@ declare
   -- The old server may have worked on after the first claim here.
   v_to_ms bigint := greatest(p_to_ms, pg_catalog.ceil(extract(epoch from p_job.at) * 1000));
   v_is_unfinished boolean := (select expires_at = 'infinity' from :schema.operation where id = p_job.id);
+  v_origin text := :schema.doubt_origin(p_job.started_by);
 begin
   if v_is_unfinished then
     perform :schema.job_doubt(p_job.id, p_from_ms, v_to_ms, false, false);
   elsif v_is_unfinished is null then
     perform :schema.doubt_add('tick ' || p_job.id, p_from_ms, v_to_ms, false, false);
-    perform :schema.doubt_add(kind || ' of ' || p_job.started_by, p_from_ms, v_to_ms, true, false)
-      from pg_catalog.unnest(array['', p_job.kind]) kind
-      where p_job.kind is not null and p_job.started_by is not null;
+    -- A request from before the window is not repeated, and its other events are no repeats of this one.
+    perform from :schema.operation
+      where id between (v_origin || '-0000-0000-000000000000')::uuid and (v_origin || '-ffff-ffff-ffffffffffff')::uuid
+        and created_at < pg_catalog.to_timestamp(p_from_ms / 1000.0);
+    v_origin := case when not found then v_origin end;
+    perform :schema.doubt_add(kind || ' of ' || starter, p_from_ms, v_to_ms, true, false)
+      from pg_catalog.unnest(array['', p_job.kind]) kind, pg_catalog.unnest(array[p_job.started_by, v_origin]) starter
+      where p_job.kind is not null and starter is not null;
   end if;
 end
 $function$;

@@ -1,5 +1,5 @@
 // Written by `npm run schema`, which raises the revision if the checksum of the functions has changed.
 export const REVISION = {
-  revision: 13,
-  checksum: '8a7c010e90bcf798fb5d2b357881b650320a03cfb9ffb6b92b7eccfccfb4582a',
+  revision: 14,
+  checksum: 'e27783982834969f30bf454f50a9c3c86ba769480810ea052baa24d7a9807474',
 }

@@ -2,12 +2,13 @@
 import { randomUUID } from 'node:crypto'
 import { expect, test, vi } from 'vitest'
 import type { LiveOp } from '../../../../../src/index.ts'
-import { ask, openShop, raised, stopped, UNTIL } from '../../../../support/scenes/lost-commits.ts'
+import { ask, openShop, raised, settled, stopped, UNTIL } from '../../../../support/scenes/lost-commits.ts'
 import { startStandby } from '../../../../support/services/standby.ts'
 
 vi.setConfig({ testTimeout: 120_000 })
 
 const STATES = `select payload::json ->> 'key' as key, state from effectively_once.operation where kind is not null`
+const IS_CHECKED = 'select where effectively_once.server_is_open()'
 const MONEY = { amount: 4_200, currency: 'EUR', direction: 'out' } as const
 
 test('only work that has run is in doubt, also under a new id, and a due payout without a key', async () => {
@@ -96,6 +97,35 @@ test('only work that has run is in doubt, also under a new id, and a due payout 
     'no worker',
     'payout',
   ])
+})
+
+test('the job that a listener starts for a repeated request is in doubt, although its event and its key are new', async () => {
+  const { primary, start, letters, moveTo, cutOff } = await openShop()
+  const standby = stopped(await startStandby(primary))
+  const { once, letter, warnings, write } = start()
+  const order = (name: string) =>
+    once.transaction({ scope: 'shop', key: name, payload: null }, async ({ outbox }) => {
+      await outbox.add({ topic: 'ordered', payload: `${name} ${randomUUID()}` })
+    })
+  await once.listen({ letters: { topics: ['ordered'], handle: ({ message }) => letter.add(String(message.body)) } })
+  await once.work()
+  await write()
+  await raised(primary)
+  await standby.lag()
+  await order('lost')
+  await vi.waitUntil(() => letters.length === 1, UNTIL)
+  cutOff()
+  await standby.promote()
+  moveTo(standby)
+  await write()
+  // The events that the check finds stored are in doubt anyway.
+  await vi.waitUntil(async () => warnings.length > 0 && (await ask(standby, IS_CHECKED)).length === 1, UNTIL)
+
+  await Promise.all([order('lost'), order('new')])
+  await vi.waitUntil(async () => (await ask(standby, STATES)).length === 2, UNTIL)
+
+  expect((await settled(standby)).toSorted()).toEqual(['succeeded', 'unknown'])
+  expect(letters.map((one) => one.split(' ')[0])).toEqual(['lost', 'new'])
 })
 
 test('after a deploy, a switch-over and a restart need no person, and list nothing', async () => {

@@ -112,21 +112,24 @@ declare
   v_starter bytea := :schema.doubt_id(p_started_by);
   v_start bytea := :schema.doubt_id('tick ' || p_id);
   v_of_kind bytea := :schema.doubt_id(' of ' || p_started_by);
+  v_of_origin bytea := :schema.doubt_id(' of ' || :schema.doubt_origin(p_started_by));
   v_doubt :schema.doubt;
   v_job :schema.operation;
 begin
-  perform from :schema.doubt where id in (v_starter, v_start, v_of_kind);
+  perform from :schema.doubt where id in (v_starter, v_start, v_of_kind, v_of_origin);
   if not found then
     return;
   end if;
   select * into v_job from :schema.operation where id = p_id;
   v_of_kind := :schema.doubt_id(v_job.kind || ' of ' || p_started_by);
+  v_of_origin := :schema.doubt_id(v_job.kind || ' of ' || :schema.doubt_origin(p_started_by));
   -- A parent may live for years, and its later children are new once its own doubt has ended.
   if p_started_by ~ '^[0-9a-f-]{36}$' then
     perform from :schema.operation where id = p_started_by::uuid and expires_at = 'infinity' and not :schema.doubt_is_whole(id);
     v_of_kind := case when not found then v_of_kind end;
   end if;
-  select * into v_doubt from :schema.doubt where id in (v_starter, v_start, v_of_kind) order by id = v_start desc, id = v_starter limit 1;
+  select * into v_doubt from :schema.doubt where id in (v_starter, v_start, v_of_kind, v_of_origin)
+    order by id = v_start desc, id = v_starter limit 1;
   if v_doubt.id = v_starter and p_started_by like '"%' then
     -- The payload holds the job's key, which is often the id of its event. An encrypted one may hold anything.
     v_doubt.had_other_id := v_doubt.had_other_id
@@ -145,6 +148,15 @@ begin
     perform :schema.job_doubt(p_id, v_doubt.from_ms, v_doubt.to_ms, v_doubt.had_other_id, v_doubt.only_money);
   end if;
 end
+$function$;
+
+-- If the starter is an event, the beginning of the id of the operation that has added it (src/domain/outbox/message.ts). Otherwise null.
+create or replace function :schema.doubt_origin(p_started_by text)
+  returns text
+  language sql
+  immutable
+as $function$
+  select pg_catalog.substring(p_started_by, '^"([0-9a-f]{8}-[0-9a-f]{4})-4[0-9a-f-]{21}"$')
 $function$;
 
 -- The table has no page before the first restore, and its size costs less than a look-up.
@@ -181,6 +193,7 @@ $function$;
 
 -- p_name is an operation or a message as in operation.started_by, or `tick ` and the id of a job that may be started again.
 -- `KIND of STARTER` says that this starter has started a lost job of the kind, and ` of STARTER` that there is such a kind.
+-- The origin of an event counts as a starter there.
 -- It is hashed, because the id of a message may be personal data.
 create or replace function :schema.doubt_id(p_name text)
   returns bytea
