@@ -8,6 +8,7 @@
  */
 
 import { randomBytes, randomUUID } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type pg from 'pg'
 import { idempotency } from '../src/adapters/frameworks/fetch/index.ts'
 import { createLedger, transfer } from '../src/adapters/ledger/index.ts'
@@ -33,6 +34,9 @@ interface Subject {
 interface Kind {
   /** Tables that hold something else, such as the record of the transaction that adds an event. */
   readonly without?: readonly string[]
+  /** For a kind whose records take long: its share of `RECORDS`, and how many are written at once. */
+  readonly share?: number
+  readonly callers?: number
   /** Returns the function that writes one record. */
   readonly writer: (subject: Subject) => () => Promise<unknown>
 }
@@ -50,6 +54,15 @@ const charge = (op: LiveOp<pg.PoolClient>) =>
     request: content(),
     delivery: 'keyed',
     call: async (_request, { idempotencyKey: _key }) => content(),
+  })
+
+/** An answer of 1,000 bytes that takes ten seconds. */
+const answerInMoments = (op: LiveOp<pg.PoolClient>) =>
+  op.memo('model', async () => {
+    for (let token = 0; token < 200; token++) {
+      op.emit({ text: ` ${randomBytes(2).toString('hex')}` })
+      await sleep(50)
+    }
   })
 
 const route = (status: number, keepResponse: boolean): Kind => ({
@@ -131,6 +144,7 @@ const KINDS: Readonly<Record<string, Kind>> = {
   job: job(async () => content()),
   step: job((op) => op.transaction('book', content), ['operation']),
   call: job(charge, ['operation']),
+  output: { ...job(answerInMoments, ['operation']), share: 0.1, callers: 50 },
   abandoned: {
     writer:
       ({ once }) =>
@@ -177,7 +191,9 @@ export const capacitySuite: Suite = async ({ say, messages = RECORDS, only }) =>
   }
 }
 
-async function measure(pool: pg.Pool, name: string, { writer, without = [] }: Kind, records: number) {
+async function measure(pool: pg.Pool, name: string, kind: Kind, given: number) {
+  const { writer, without = [], share = 1, callers = CALLERS } = kind
+  const records = given * share
   const schema = name.replaceAll('-', '_').concat('_records')
   const once = createOnce({ store: postgres(pool, { schema }), quiet: true })
   await once.migrate()
@@ -195,7 +211,7 @@ async function measure(pool: pg.Pool, name: string, { writer, without = [] }: Ki
     const caller = async () => {
       while (left-- > 0) await write()
     }
-    await Promise.all(Array.from({ length: CALLERS }, caller))
+    await Promise.all(Array.from({ length: callers }, caller))
     if (name === 'history') await publish(once)
     await pool.query(`vacuum ${(await sizes()).map((table) => table.name).join(', ')}`)
   }

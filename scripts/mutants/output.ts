@@ -20,12 +20,13 @@ export const outputMutants: readonly Mutant[] = [
       'unless they have changed',
     ],
   }),
-  ...inFile('src/domain/job/follow/feed.ts', {
-    'late-follower-sees-old-values': [
-      'entry.id < (this.#feed.resets.get(entry.step) ?? 0)',
-      'false',
+  ...inFile('src/domain/job/follow/reader.ts', {
+    'late-follower-sees-old-values': ['resets.get(step) ?? 0', '0', OUTPUT, 'a late follower never sees them'],
+    'merged-row-repeats-its-values': [
+      'this.#lastId = Math.max(this.#lastId, this.#endId)',
+      'this.#lastId = this.#endId - 1_000_000',
       OUTPUT,
-      'a late follower never sees them',
+      'a follower that rests while its rows are merged',
     ],
   }),
   ...inFile('src/http/stream/step-bytes.ts', {

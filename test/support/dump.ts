@@ -81,7 +81,7 @@ export async function memoryCellsWith(store: MemoryStore, text: string): Promise
     const record = operation.isFinished ? await store.operations.lookup(operation.id) : undefined
     rows.push(['operation', [operation.content, operation.digests, record && 'response' in record && record.response]])
     rows.push(['step', (await store.jobs.steps(operation.id)).map(({ result, effect }) => [result, effect?.request])])
-    rows.push(['step', await store.jobs.output([{ id: operation.id, after: OUTPUT_ROW }])])
+    rows.push(['step', await store.jobs.output([{ id: operation.id, after: OUTPUT_ROW }], 2 ** 30)])
     rows.push(['event', await store.jobs.history(operation.id)])
   }
   for (const place of ['outbox', 'waiting', 'inboxQuarantine', 'history', 'discarded', 'results'] as const) {

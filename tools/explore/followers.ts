@@ -4,11 +4,12 @@
  * @module
  */
 
-import { OUTPUT_ROW, type OutputRow } from '../../src/contracts/store/job/output.ts'
-import { type Entry, Feed, Place } from '../../src/domain/job/follow/feed.ts'
+import type { OutputRow } from '../../src/contracts/store/job/output.ts'
+import { type Entry, Reader } from '../../src/domain/job/follow/reader.ts'
 import { knownKeyRings } from '../../src/domain/job/known-key-rings.ts'
 import { decryptedOutput } from '../../src/domain/job/owner-engine.ts'
 import type { Engine } from '../../src/domain/operation/engine.ts'
+import { pagesOf } from '../../src/domain/stored/output-pages.ts'
 import { idAfter } from '../../src/domain/stored/output-rows.ts'
 import { hasKeyOf, isEncrypted } from '../../src/encryption/text.ts'
 import type { Effect } from './activities.ts'
@@ -29,26 +30,28 @@ export async function followJobs(
   broken: BrokenStream | undefined,
   findings: Findings,
 ): Promise<JobOutput[]> {
-  const jobs = [...kinds].map(([id, kind]) => ({ kind, feed: new Feed(id, (row) => opened(engine, row, id)) }))
-  if (jobs.length === 0) return []
-  const pages = await engine.store.jobs.output(jobs.map(({ feed }) => ({ id: feed.id, after: OUTPUT_ROW })))
-  for (const [at, page] of pages.entries()) jobs[at]?.feed.take(page)
-  return jobs.flatMap(({ kind, feed }) => {
-    const values = valuesOf(feed)
-    if (broken?.effect.operationId === feed.id && comeAgain(values, broken)) {
+  const outputs: JobOutput[] = []
+  for (const [id, kind] of kinds) {
+    const values = await valuesOf(engine, id)
+    if (broken?.effect.operationId === id && comeAgain(values, broken)) {
       const { name, place } = broken.effect
       const cure = 'Let `call` throw when its stream breaks, and retry or fall back outside of it.'
       findings.add(`A follower ends with the first values of "${name}" twice. ${cure}`, place)
     }
-    return values.length === 0 ? [] : { kind, values: values.map(({ value }) => JSON.parse(value) as unknown) }
-  })
+    if (values.length > 0) outputs.push({ kind, values: values.map(({ value }) => JSON.parse(value) as unknown) })
+  }
+  return outputs
 }
 
-function valuesOf(feed: Feed): Value[] {
-  const place = new Place(feed, 0)
-  const values: Value[] = []
-  for (let list = place.next(); list.length > 0; list = place.next())
-    values.push(...list.filter((entry) => entry.type === 'output'))
+async function valuesOf(engine: Engine<unknown>, id: string): Promise<Value[]> {
+  const reader = new Reader(0)
+  let values: Value[] = []
+  for await (const page of pagesOf(engine.store.jobs, id)) {
+    for (const entry of reader.entries({ ...page, rows: page.rows.map((row) => opened(engine, row, id)) })) {
+      if (entry.type === 'output') values.push(entry)
+      if (entry.type === 'reset') values = values.filter(({ step }) => step !== entry.step)
+    }
+  }
   return values
 }
 

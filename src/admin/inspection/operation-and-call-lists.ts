@@ -62,7 +62,7 @@ export async function unfinished<Tx>(
 async function withSteps<Tx>({ store }: Engine<Tx>, job: JobSummary): Promise<JobSummary> {
   const hasCrashed = job.claims > 0 && job.leaseLeftMs === null
   if (!hasCrashed && job.unknownEffects.length === 0) return job
-  const steps = await store.jobs.steps(job.id, { mayBeStale: true }).catch((error: unknown) => {
+  const steps = await store.jobs.steps(job.id, { mayBeStale: true, mayLeaveOut: true }).catch((error: unknown) => {
     // A read-only role may list operations, but not read the results of their steps.
     if (isOnceError(error, 'SCHEMA_MISSING')) return []
     throw error

@@ -16,7 +16,7 @@ type Jobs = Pick<JobStore<unknown>, 'refused' | 'steps'>
 export async function refusedEntry(jobs: Jobs, id: string, withRuns?: boolean): Promise<RefusedEntry | undefined> {
   const entry = await jobs.refused.find(id, withRuns)
   if (entry === undefined || entry.state === 'half-done') return entry
-  const steps = await jobs.steps(entry.id, { mayBeStale: true })
+  const steps = await jobs.steps(entry.id, { mayBeStale: true, mayLeaveOut: true })
   // Today's owners give the rejection that verdict if all its works belong to steps.
   if (!steps.some(({ name, verdict }) => name === REJECTION_STEP && verdict !== 'settled')) return entry
   const done = steps.filter(({ type, state }) => type !== 'memo' && state === 'done')

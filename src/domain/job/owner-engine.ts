@@ -38,6 +38,7 @@ export interface OwnerStore<Tx> extends Pick<Store<Tx>, 'operations' | 'outbox'>
     | 'takeOver'
     | 'steps'
     | 'output'
+    | 'mergeOutput'
     | 'openGuarded'
     | 'enqueue'
     | 'writeStep'
@@ -88,11 +89,12 @@ function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): O
     takeOver: (job) => jobs.takeOver(job),
     release: (lease, release) => jobs.release(carrying(lease), release),
     steps: async (id, options) => (await jobs.steps(id, options)).map((step) => decryptedStep(step, id, ring)),
-    output: async (requests) =>
-      (await jobs.output(requests)).map(({ state, rows }, at) => ({
-        state,
-        rows: rows.map((row) => decryptedOutput(row, requests[at]?.id ?? '', ring)),
+    output: async (requests, bytesMax) =>
+      (await jobs.output(requests, bytesMax)).map((page, at) => ({
+        ...page,
+        rows: page.rows.map((row) => decryptedOutput(row, requests[at]?.id ?? '', ring)),
       })),
+    mergeOutput: (id, first, row) => jobs.mergeOutput(id, first, encryptedStep(row, id, ring)),
     writeStep: (lease, step) => jobs.writeStep(carrying(lease), encryptedStep(step, lease.id, ring)),
     changeEffect: (lease, name, change) => {
       const isAnswer = change.to === 'done' || change.to === 'refused'
@@ -113,7 +115,7 @@ function encryptedProofs<Tx>(jobs: JobStore<Tx>, ring: KeyRing): Proofs {
   /** A proof is compared with the stored hash. */
   async function asStored(call: EffectCall): Promise<EffectCall> {
     const { id, name } = call
-    const hash = (await jobs.steps(id)).find((step) => step.name === name)?.effect?.requestHash
+    const hash = (await jobs.steps(id, { name })).find((step) => step.name === name)?.effect?.requestHash
     const isSame = isEncrypted(hash) && decryptText(hash, stepPlace('hash', id, name), ring) === call.requestHash
     const requestHash = isSame ? hash : call.requestHash
     return { ...call, requestHash }

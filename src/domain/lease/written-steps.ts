@@ -7,7 +7,13 @@
  * @module
  */
 
-import type { EffectChange, NewStep, StepRecord } from '../../contracts/store/job/job-store.ts'
+import {
+  type EffectChange,
+  type NewStep,
+  SMALL_STEP_BYTES,
+  STEPS_BYTES_MAX,
+  type StepRecord,
+} from '../../contracts/store/job/job-store.ts'
 
 export interface WrittenStep {
   /** Undefined if an earlier owner or a signal has added the row. */
@@ -16,6 +22,8 @@ export interface WrittenStep {
   readonly changes: EffectChange[]
   /** As the store has confirmed it. */
   state: StepRecord['state'] | undefined
+  /** It was large, and is long finished. If it is lost all the same, the doubt after lost commits protects the calls. */
+  readonly isForgotten?: true
 }
 
 export function isFinal(state: string | undefined): boolean {
@@ -28,9 +36,12 @@ export class WrittenSteps {
   /** What earlier owners had stored when this attempt began. A fail-over may lose these rows too. */
   inherited: readonly StepRecord[] = []
   /** The parts of a route's response that its steps have written. */
-  readonly output: NewStep[] = []
+  readonly output: (() => NewStep)[] = []
   newest: readonly string[] = []
   mayBeLost = false
+  /** The lengths of the finished steps that are large, oldest first. */
+  readonly #large: Map<string, number> = new Map()
+  #largeLength = 0
 
   /** A release was not confirmed, so the steps are compared when the attempt has ended. */
   doubt(): void {
@@ -53,6 +64,19 @@ export class WrittenSteps {
     if (!isFinal(state)) return
     const covered = new Set(step.after)
     this.newest = [...this.newest.filter((other) => !covered.has(other)), name]
+    const length = lengthOf(step)
+    if (length > SMALL_STEP_BYTES) this.#keepLarge(name, length)
+  }
+
+  #keepLarge(name: string, length: number): void {
+    this.#large.set(name, length)
+    this.#largeLength += length
+    for (const [oldest, freed] of this.#large) {
+      if (this.#largeLength <= STEPS_BYTES_MAX) return
+      this.byName.set(oldest, { ...this.#of(oldest), row: undefined, changes: [], isForgotten: true })
+      this.#large.delete(oldest)
+      this.#largeLength -= freed
+    }
   }
 
   #of(name: string): WrittenStep {
@@ -60,4 +84,10 @@ export class WrittenSteps {
     this.byName.set(name, step)
     return step
   }
+}
+
+function lengthOf({ row, changes }: WrittenStep): number {
+  const answers = changes.map((change) => ('result' in change ? change.result : undefined))
+  const texts = [row?.result, row?.effect?.request, row?.output?.result, ...answers]
+  return texts.reduce((sum, text) => sum + (text?.length ?? 0), 0)
 }

@@ -29,7 +29,7 @@ export async function earlierTick<Tx>(
   key: string,
 ): Promise<Superseded | undefined> {
   const job = await engine.store.jobs.find(identify(scope, key).id)
-  return job && { job, steps: await engine.store.jobs.steps(job.id) }
+  return job && { job, steps: await engine.store.jobs.steps(job.id, { mayLeaveOut: true }) }
 }
 
 /** Only an operator or a webhook can make such a job continue. */

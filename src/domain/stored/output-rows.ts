@@ -4,6 +4,9 @@
  * Each entry has an id, and a row is named after its first one. Ids follow the clock, so that those of a new owner also exceed the
  * ones that a follower has seen before a fail-over lost their rows.
  *
+ * A merged row keeps the name and the content of the last row that it replaces, and has the others in `earlier`. So a reader that is in
+ * their middle finds it among the next rows.
+ *
  * @module
  */
 
@@ -14,6 +17,9 @@ import { END_POSITION } from '../../contracts/store/job/signal.ts'
 const ID_DIGITS = 16
 const IDS_PER_MS = 1_000
 const FORMAT = 1
+
+/** A row ends with the value that exceeds this length. A follower that resumes reads one row again. */
+export const ROW_LENGTH_MAX = 32_768
 
 /** A step and its next values, or without values the reset of that step. Null stands for the handler. */
 export type Group = readonly [step: string | null, ...values: unknown[]]
@@ -32,7 +38,11 @@ export interface OutputTotals {
   readonly isFull?: true | undefined
 }
 
+/** The entries that were written together. `previous` is as in `OutputContent`. */
+export type Batch = readonly [firstId: number, previous: number, ...groups: Group[]]
+
 export interface OutputContent {
+  readonly earlier?: readonly Batch[] | undefined
   readonly groups: readonly Group[]
   /** Only of a job: the last id of the row before, or 0. */
   readonly previous?: number | undefined
@@ -61,15 +71,27 @@ export function lastIdOf(firstId: number, entries: number): number {
   return firstId + entries
 }
 
-/** Every release leaves this position out of the handler's path, so a process of 0.6.0 can finish the job. */
+export function nameOfRow(firstId: number): string {
+  return OUTPUT_ROW + String(firstId).padStart(ID_DIGITS, '0')
+}
+
+/** Its position is outside the handler's path. */
 export function outputRow(firstId: number, content: string): NewStep {
-  const name = OUTPUT_ROW + String(firstId).padStart(ID_DIGITS, '0')
+  const name = nameOfRow(firstId)
   return { name, position: END_POSITION, type: 'memo', state: 'done', result: content, resultVersion: FORMAT }
 }
 
 /** @param row - Decrypted. */
 export function contentOf({ result }: Pick<OutputRow, 'result'>): OutputContent {
   return result === null ? { groups: [] } : (JSON.parse(result) as OutputContent)
+}
+
+/** Oldest first. The last one is the row's own. */
+export function batchesOf(
+  row: Pick<OutputRow, 'name'>,
+  { earlier = [], previous = 0, groups }: OutputContent,
+): Batch[] {
+  return [...earlier, [firstIdOf(row), previous, ...groups]]
 }
 
 export function entryCount(groups: readonly Group[]): number {

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Entry } from '../../domain/job/follow/feed.ts'
 import type { Follower } from '../../domain/job/follow/feeds.ts'
+import type { Entry } from '../../domain/job/follow/reader.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { after } from '../../shared/fake-timer-safe-waits.ts'
 import { type HeaderList, NO_BODY, type StatusResponse, type WholeResponse } from './response.ts'

@@ -5,8 +5,8 @@
  */
 
 import type { NewStep } from '../../contracts/store/job/job-store.ts'
-import { OUTPUT_ROW } from '../../contracts/store/job/output.ts'
 import { type EffectPort, untilAnswered } from '../../domain/effect/step-writes.ts'
+import { pagesOf } from '../../domain/stored/output-pages.ts'
 import {
   contentOf,
   entryCount,
@@ -38,12 +38,19 @@ export class PartRows {
 
   async read(): Promise<void> {
     const { store, operationId: id } = this.#port
-    const [page] = await untilAnswered(this.#port, () => store.output([{ id, after: OUTPUT_ROW }]))
-    for (const row of page?.rows ?? []) {
+    const pages = await untilAnswered(this.#port, () => Array.fromAsync(pagesOf(store, id)))
+    for (const row of pages.flatMap(({ rows }) => rows)) {
       const { groups } = contentOf(row)
       for (const [step, part = null] of groups) this.byStep.set(String(step), part as StoredPart | null)
       this.#lastId = lastIdOf(firstIdOf(row), entryCount(groups))
     }
+  }
+
+  /** The body holds the bytes from now on. */
+  take(step: string): StoredPart | null | undefined {
+    const part = this.byStep.get(step)
+    if (part) this.byStep.set(step, { ...part, body: '' })
+    return part
   }
 
   /** A call may get its result from a proof after a crash. This row then shows that its bytes are missing. */
@@ -52,18 +59,23 @@ export class PartRows {
     this.#port.store.writeStep(this.#port.held.lease, this.rowOf(step, null)).catch(() => {})
   }
 
-  /** @throws {OnceError} LEASE_LOST, STORE_UNAVAILABLE. */
-  async store(step: string, part: StoredPart | null): Promise<void> {
+  /** @param partOf - Is asked again if a fail-over loses the row. @throws {OnceError} LEASE_LOST, STORE_UNAVAILABLE. */
+  async store(step: string, partOf: () => StoredPart | null): Promise<void> {
     const { held, store } = this.#port
-    const row = this.rowOf(step, part)
-    held.written?.output.push(row)
-    await untilAnswered(this.#port, () => store.writeStep(held.lease, row))
+    const firstId = this.#nextId()
+    const rowOf = () => this.rowOf(step, partOf(), firstId)
+    held.written?.output.push(rowOf)
+    await untilAnswered(this.#port, () => store.writeStep(held.lease, rowOf()))
   }
 
-  rowOf(step: string, part: StoredPart | null): NewStep {
+  rowOf(step: string, part: StoredPart | null, firstId: number = this.#nextId()): NewStep {
     const groups: Group[] = [part === null ? [step] : [step, part]]
-    const firstId = idAfter(this.#lastId, Date.now())
-    this.#lastId = lastIdOf(firstId, entryCount(groups))
     return outputRow(firstId, JSON.stringify({ groups }))
+  }
+
+  #nextId(): number {
+    const firstId = idAfter(this.#lastId, Date.now())
+    this.#lastId = lastIdOf(firstId, 1)
+    return firstId
   }
 }

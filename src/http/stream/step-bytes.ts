@@ -24,7 +24,6 @@ const COMMENTS = /^(?::.*\r?\n)+\r?\n$/
 /** What one try has written. */
 class Part {
   readonly tried: StepTry
-  chunks: Uint8Array[] = []
   size = 0
   head: Head | undefined
   ends: true | undefined
@@ -71,8 +70,6 @@ export class StepBytes implements StepOutput, Writers {
     if (!part) return part
     part.size += bytes.byteLength
     part.isLost ||= part.size > this.#bytesMax
-    if (part.isLost) part.chunks = []
-    else part.chunks.push(bytes)
     return part
   }
 
@@ -108,17 +105,17 @@ export class StepBytes implements StepOutput, Writers {
 
   store(step: string): Promise<void> | undefined {
     const part = this.#parts.get(step)
-    return part?.hasReturned === true ? this.#rows.store(step, storedFormOf(part)) : undefined
+    return part?.hasReturned === true ? this.#rows.store(step, () => this.#storedFormOf(part)) : undefined
   }
 
   rowOf(step: string): NewStep | undefined {
     const part = this.#parts.get(step)
-    return part && this.#rows.rowOf(step, storedFormOf(part))
+    return part && this.#rows.rowOf(step, this.#storedFormOf(part))
   }
 
   replay(step: string): Promise<void> | undefined {
-    const stored = this.#rows.byStep.get(step)
-    if (stored === undefined || this.#parts.get(step)?.hasReturned === true) return undefined
+    const stored = this.#parts.get(step)?.hasReturned === true ? undefined : this.#rows.take(step)
+    if (stored === undefined) return undefined
     this.#takeBack(step)
     return nextTurn().then(() => {
       if (stored !== null)
@@ -158,6 +155,11 @@ export class StepBytes implements StepOutput, Writers {
     return this.#parts.getOrInsertComputed(tried.step, () => new Part(tried))
   }
 
+  #storedFormOf(part: Part): StoredPart | null {
+    const bytes = part.isLost ? undefined : this.#body.bytesOf(part)
+    return bytes === undefined ? null : { body: bytes.toString('base64'), head: part.head, ends: part.ends }
+  }
+
   #takeBack(step: string): void {
     const part = this.#parts.get(step)
     if (part === undefined) return
@@ -186,8 +188,4 @@ export class StepBytes implements StepOutput, Writers {
     if (bytes[0] !== COLON || !isEventStream(this.#body.head?.headers ?? [])) return false
     return this.#body.isBetweenEvents && COMMENTS.test(Buffer.from(bytes).toString('latin1'))
   }
-}
-
-function storedFormOf({ isLost, chunks, head, ends }: Part): StoredPart | null {
-  return isLost ? null : { body: Buffer.concat(chunks).toString('base64'), head, ends }
 }

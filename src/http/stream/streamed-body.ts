@@ -5,8 +5,9 @@
  * @module
  */
 
-import { nextTurn, soon } from '../../shared/fake-timer-safe-waits.ts'
+import { after, nextTurn, soon } from '../../shared/fake-timer-safe-waits.ts'
 import { type BodyLimits, isStream, type Produced, type WholeResponse } from '../response/response.ts'
+import { WrittenBytes } from './written-bytes.ts'
 
 export type Head = Pick<WholeResponse, 'status' | 'headers'>
 
@@ -31,15 +32,12 @@ export interface Writers {
   ofEnd(): void
 }
 
-interface Chunk {
-  readonly writer: object | undefined
-  readonly bytes: Uint8Array
-}
-
 /** `waiting`: nothing is sent yet. `over`: the caller has left or is cut, and the work goes on for its retry. */
 type Phase = 'waiting' | 'live' | 'over'
 
 const BLANK_LINE = /\n\r?\n$/
+/** A slow caller gets its bytes together, at the latest after this time. Behind a compressor, a host never reports `drained`. */
+const GATHER_MS = 50
 
 export class StreamedBody {
   head: Head | undefined
@@ -53,8 +51,13 @@ export class StreamedBody {
   readonly #settle: () => Promise<void>
   #host: StreamHost | undefined
   #produce: ((produced: Produced) => void) | undefined
-  #chunks: Chunk[] = []
+  /** Above the limit, only those that are not sent yet. */
+  #written = new WrittenBytes()
   #size = 0
+  /** How many of `#written` the host has. */
+  #sent = 0
+  /** Set while the caller is slow. */
+  #stopGathering: (() => void) | undefined
   #phase: Phase = 'waiting'
   #isStream = false
   #isHeld: boolean
@@ -91,7 +94,7 @@ export class StreamedBody {
   /** @returns a promise if the writer must wait. Below the limit it never does, so a slow caller does not hold up a paid call. */
   write(bytes: Uint8Array): Promise<void> | undefined {
     const writer = bytes.byteLength === 0 ? null : this.writers?.ofBytes(bytes)
-    return writer === null ? undefined : this.#add({ writer, bytes })
+    return writer === null ? undefined : this.#add(writer, bytes)
   }
 
   /** The response is complete after the last step, which may follow the end. */
@@ -104,7 +107,7 @@ export class StreamedBody {
   /** Writes what a step has written in an earlier attempt. */
   replay(bytes: Uint8Array, head: Head | undefined, ends: boolean): void {
     if (head !== undefined) this.#host?.replayHead?.(head)
-    void this.#add({ writer: undefined, bytes })
+    void this.#add(undefined, bytes)
     if (ends) this.#end()
   }
 
@@ -115,10 +118,15 @@ export class StreamedBody {
 
   /** Removes the bytes of a failed step. They cannot be taken from the caller, who has to ask again. */
   remove(writer: object): void {
-    const kept = this.#chunks.filter((chunk) => chunk.writer !== writer)
-    if (this.#isTooBig || kept.length < this.#chunks.length) this.cut()
-    if (!this.#isTooBig) this.#size = kept.reduce((size, { bytes }) => size + bytes.byteLength, 0)
-    this.#chunks = kept
+    const kept = this.#written.without(writer)
+    if (this.#isTooBig || kept.length < this.#written.length) this.cut()
+    if (!this.#isTooBig) this.#size = kept.length
+    this.#written = kept
+  }
+
+  /** Undefined if the body is too big to be stored. */
+  bytesOf(writer: object): Buffer | undefined {
+    return this.#isTooBig ? undefined : this.#written.of(writer)
   }
 
   /** After a failed step has written the head or the end. @returns false if the host cannot do that. */
@@ -142,6 +150,7 @@ export class StreamedBody {
   }
 
   drained(): void {
+    this.#send()
     this.#drain?.resolve()
     this.#drain = undefined
   }
@@ -158,29 +167,39 @@ export class StreamedBody {
 
   /** Whole, unless it has gone out or nobody waits for it. */
   get bytes(): Buffer {
-    return Buffer.concat(this.#chunks.map(({ bytes }) => bytes))
+    return this.#written.from(0)
   }
 
   get isBetweenEvents(): boolean {
-    const last = this.#chunks.at(-1)?.bytes
-    return last === undefined || BLANK_LINE.test(Buffer.from(last.subarray(-3)).toString('latin1'))
+    const last = this.#written.from(this.#written.length - 3)
+    return last.length === 0 || BLANK_LINE.test(last.toString('latin1'))
   }
 
   get #isTooBig(): boolean {
     return this.#size > this.#limits.streamBytesMax
   }
 
-  #add(chunk: Chunk): Promise<void> | undefined {
-    const isFast = this.#phase !== 'live' || this.#host?.write(chunk.bytes) === true
-    this.#chunks.push(chunk)
-    this.#size += chunk.bytes.byteLength
-    if (!this.#isTooBig) return undefined
+  #add(writer: object | undefined, bytes: Uint8Array): Promise<void> | undefined {
+    this.#written.add(writer, bytes)
+    this.#size += bytes.byteLength
+    if (!this.#isTooBig) return void (this.#stopGathering === undefined && this.#send())
     this.#isHeld = false
     this.#open()
-    if (this.#phase !== 'waiting') this.#chunks = []
+    this.#send()
+    if (this.#phase !== 'waiting') [this.#written, this.#sent] = [new WrittenBytes(), 0]
     // Without a caller, a source that never waits would block the process.
     if (this.#phase === 'over') return nextTurn()
-    return isFast ? undefined : (this.#drain ??= Promise.withResolvers()).promise
+    return this.#stopGathering === undefined ? undefined : (this.#drain ??= Promise.withResolvers()).promise
+  }
+
+  /** Gives the host all that it lacks. Its queue would also keep an object for each write. */
+  #send(): void {
+    this.#stopGathering?.()
+    this.#stopGathering = undefined
+    if (this.#phase !== 'live' || this.#sent === this.#written.length) return
+    const unsent = this.#written.from(this.#sent)
+    this.#sent = this.#written.length
+    if (this.#host?.write(unsent) === false) this.#stopGathering = after(GATHER_MS, () => this.#send())
   }
 
   #open(): void {
@@ -188,12 +207,15 @@ export class StreamedBody {
     this.#phase = 'live'
     this.wasOpened = true
     this.#host?.open(this.head)
+    this.#sent = this.#written.length
     this.#host?.write(this.bytes)
   }
 
   #end(): void {
     this.hasEnded = true
+    this.#send()
     void this.#settle().then(() => {
+      this.#send()
       if (this.hasEnded && this.head !== undefined) this.#produce?.(this.#produced(this.head))
     })
   }

@@ -15,6 +15,8 @@ export interface OutputRequest {
   readonly id: string
   /** The name of the last row that the reader has, or `OUTPUT_ROW`. */
   readonly after: string
+  /** The reader lacks that row, so the page begins with the last row whose name is not above `after`. */
+  readonly isSeek?: boolean
 }
 
 export interface OutputRow {
@@ -29,4 +31,6 @@ export interface OutputPage {
   readonly state: 'processing' | 'unknown' | 'parked' | 'succeeded' | 'rejected' | undefined
   /** In their order. */
   readonly rows: readonly OutputRow[]
+  /** Further rows may be stored already. */
+  readonly isCut: boolean
 }

@@ -9,8 +9,14 @@ import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { hasKeyOf, isEncrypted, keyMissing } from '../../../encryption/text.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { decryptedOutput } from '../owner-engine.ts'
-import { type Entry, Feed, Place } from './feed.ts'
+import { Feed } from './feed.ts'
 import { type Poll, pollOf } from './poll.ts'
+import { type Entry, isLast, Reader } from './reader.ts'
+
+/** Followers get lists, because a write for each event and follower would cost far more than the database. */
+const LIST_LENGTH_MAX = 65_536
+/** What an entry adds to a list besides its value. */
+const ENTRY_LENGTH = 64
 
 export interface Follower {
   readonly feed: Feed
@@ -56,12 +62,13 @@ export class Feeds {
   }
 
   async *#lists(feed: Feed, after: number, signal: AbortSignal | undefined): AsyncGenerator<readonly Entry[], void> {
-    const place = new Place(feed, after)
-    while (signal?.aborted !== true) {
-      const list = place.next()
-      if (list.length > 0) yield list
-      else if (feed.state === 'processing') await this.#poll.news(feed, signal)
-      else return
+    const reader = new Reader(after)
+    for (let isBehind = false; signal?.aborted !== true;) {
+      const page = await this.#poll.next(feed, reader.position, isBehind, signal)
+      if (page === undefined) return
+      yield* inLists(reader.entries(page))
+      if (isLast(page)) return
+      isBehind = page.isCut
     }
   }
 
@@ -73,4 +80,18 @@ export class Feeds {
     if (isEncrypted(result)) throw keyMissing(result)
     return row
   }
+}
+
+function* inLists(entries: Iterable<Entry>): Generator<Entry[], void> {
+  let list: Entry[] = []
+  let length = 0
+  for (const entry of entries) {
+    list.push(entry)
+    length += ENTRY_LENGTH + (entry.type === 'output' ? entry.value.length : 0)
+    if (length < LIST_LENGTH_MAX) continue
+    yield list
+    list = []
+    length = 0
+  }
+  if (list.length > 0) yield list
 }

@@ -7,15 +7,13 @@
 import type { NewStep } from '../../../contracts/store/job/job-store.ts'
 import { after } from '../../../shared/fake-timer-safe-waits.ts'
 import { type EffectPort, untilAnswered } from '../../effect/step-writes.ts'
-import { idAfter, lastIdOf, type OutputTotals, outputRow } from '../../stored/output-rows.ts'
+import { idAfter, lastIdOf, type OutputTotals, outputRow, ROW_LENGTH_MAX } from '../../stored/output-rows.ts'
 import { withoutWork } from '../../transaction/current-work.ts'
 
 /** The shortest time between two writes. The first one does not wait. */
 const BATCH_MS = 125
 /** A job that has written for hours writes less often: once a second after 8,000 rows. */
 const MS_PER_ROW = 1 / 8
-/** Far below the size of a document of MongoDB. */
-const ROW_LENGTH_MAX = 500_000
 
 export class LogWriter {
   readonly #port: EffectPort
@@ -40,6 +38,11 @@ export class LogWriter {
     this.#totals = totals
   }
 
+  /** Of all owners. */
+  get rows(): number {
+    return this.#rows
+  }
+
   /** Call it after the totals include the entry. @param value - JSON text; absent for a reset. */
   add(step: string | null, value?: string): void {
     const [source, last] = [JSON.stringify(step), this.#groups.at(-1)]
@@ -47,7 +50,7 @@ export class LogWriter {
     else if (last?.[0] === source && last.length > 1) last.push(value)
     else this.#groups.push([source, value])
     this.#entries += 1
-    this.#length += value?.length ?? 0
+    this.#length += (value ?? source).length + 1
     this.changed()
     if (this.#length > ROW_LENGTH_MAX) this.#closeRow()
   }

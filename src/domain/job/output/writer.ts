@@ -14,6 +14,7 @@ import type { HeldLease } from '../../lease/lease.ts'
 import type { StepOutput, StepTry } from '../../lease/step-output.ts'
 import { contentOf, entryCount, firstIdOf, isOutput, lastIdOf, type OutputTotals } from '../../stored/output-rows.ts'
 import { LogWriter } from './log-writer.ts'
+import { isWorthMerging, mergeRows } from './merge.ts'
 
 /** Of one job, with the values that it has taken back. */
 const OUTPUT_BYTES_MAX = 16_777_216
@@ -41,12 +42,18 @@ export async function storeOutput({ output }: HeldLease, hasOutcome: boolean): P
   await output.flush()
 }
 
+/** Call it after the outcome is stored. Never rejects, because unmerged rows only take more space. */
+export async function mergeOutput({ output }: HeldLease): Promise<void> {
+  if (output instanceof OutputWriter) await output.merge().catch(() => {})
+}
+
 /** An aborted step may end after its attempt, when the pool may be closed. The next owner takes its values back. */
 export function closeOutput({ output }: HeldLease): void {
   if (output instanceof OutputWriter) output.close()
 }
 
 export class OutputWriter implements StepOutput {
+  readonly #port: EffectPort
   readonly #log: LogWriter
   /** As `open` of the totals. */
   readonly #open: Map<string, boolean>
@@ -63,6 +70,7 @@ export class OutputWriter implements StepOutput {
     const last = rows.find(isOutput)
     const { groups = [], totals } = last === undefined ? {} : contentOf(last)
     const lastId = last === undefined ? 0 : lastIdOf(firstIdOf(last), entryCount(groups))
+    this.#port = port
     this.#log = new LogWriter(port, lastId, totals?.rows ?? 0, () => this.#totals)
     this.#open = new Map(totals?.open)
     this.#handler = totals?.handler ?? NO_VALUES
@@ -126,6 +134,10 @@ export class OutputWriter implements StepOutput {
 
   close(): void {
     this.#log.close()
+  }
+
+  async merge(): Promise<void> {
+    if (isWorthMerging(this.#log.rows, this.#bytes)) await mergeRows(this.#port)
   }
 
   begins({ step }: StepTry): void {

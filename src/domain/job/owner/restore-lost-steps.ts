@@ -43,7 +43,7 @@ export function afterLostSteps<Tx>(
   return ended
 }
 
-/** Never rejects. @returns undefined if no step was lost, or if the operation has another owner. */
+/** Never rejects. @returns undefined if no step was lost, if one cannot be restored, or if the operation has another owner. */
 async function restoreLostSteps<Tx>(
   { store, reporter, runs }: OwnerEngine<Tx>,
   held: HeldLease,
@@ -57,11 +57,15 @@ async function restoreLostSteps<Tx>(
   let tries = 0
   do {
     try {
-      const rows = await jobs.steps(held.lease.id)
+      const rows = await jobs.steps(held.lease.id, { mayLeaveOut: true })
       const states = new Map(rows.map(({ name, state }) => [name, state]))
       const isLost = ([name, { state }]: [string, WrittenStep]) =>
         state !== undefined && (!states.has(name) || (isFinal(state) && !isFinal(states.get(name))))
-      if (![...written.byName].some(isLost)) return undefined
+      const lost = [...written.byName].filter(isLost)
+      const lacksContent =
+        lost.some(([, { isForgotten }]) => isForgotten) ||
+        written.inherited.some(({ name, isLeftOut }) => isLeftOut && !states.has(name))
+      if (lost.length === 0 || lacksContent) return undefined
       const heldMs = performance.now() - held.startedMs
       const job = (await jobs.find(held.lease.id)) ?? (await startAgain(jobs, start, written, held.leaseMs))
       if (job === undefined) return undefined
@@ -119,7 +123,7 @@ async function writeAgain(jobs: Jobs, lease: Lease, written: WrittenSteps, rows:
     .flatMap(({ row, state }) =>
       row === undefined || states.has(row.name) || (state === undefined && !isAnswer(row)) ? [] : [row],
     )
-  for (const row of written.output) requireStored(await jobs.writeStep(lease, row))
+  for (const rowOf of written.output) requireStored(await jobs.writeStep(lease, rowOf()))
   for (const row of rowsToRestore(missing, pathOf(rows).lastNumber)) {
     requireStored(await jobs.writeStep(lease, { ...row, unlessPaused: undefined }))
     if (row.type === 'effect') states.set(row.name, row.state)

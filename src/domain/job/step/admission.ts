@@ -12,7 +12,7 @@ import { inOwnWords } from '../../../shared/error-name.ts'
 import { isOnceError, OnceError } from '../../../shared/errors.ts'
 import { nextTurn } from '../../../shared/fake-timer-safe-waits.ts'
 import type { Delivery } from '../../effect/options.ts'
-import type { EffectPort } from '../../effect/step-writes.ts'
+import { type EffectPort, readAgain } from '../../effect/step-writes.ts'
 import type { HeldLease } from '../../lease/lease.ts'
 import { isFinal } from '../../lease/written-steps.ts'
 import { refuseNestedStep } from '../../transaction/current-work.ts'
@@ -34,11 +34,15 @@ export class StepAdmission {
   isInWait = false
   /** The run (./op-run.ts) whose steps must not be nested. */
   readonly #run: object
+  readonly #port: EffectPort
   readonly #held: HeldLease
   readonly #history: StepHistory
+  /** The reads of large results. They take turns, so that the handler gets them in the order of its steps. */
+  #reading: Promise<void> | undefined
 
   constructor(run: object, port: EffectPort, history: StepHistory, errors: ErrorClasses | undefined) {
     this.#run = run
+    this.#port = port
     this.#held = port.held
     this.#history = history
     this.failures = new StepFailures(port, history, errors)
@@ -77,6 +81,7 @@ export class StepAdmission {
     return (
       !this.failures.isEmpty ||
       isFailure(started.stored) ||
+      started.stored?.isLeftOut === true ||
       this.#history.mustAdmit(started) ||
       this.#mustDrain(started)
     )
@@ -90,7 +95,9 @@ export class StepAdmission {
   /** Resolves when the step may go on. Throws its stored failure, if it has one. */
   async admit(started: StartedStep, delivery?: Delivery): Promise<void> {
     const history = this.#history
+    if (started.stored?.isLeftOut === true) await this.#readWhole(started)
     const { stored } = started
+    if (stored === undefined) await this.#afterReads()
     // Parallel branches pass their stored steps first, as they did while the step was running.
     if (isFailure(stored)) await nextTurn()
     else if (this.#mustDrain(started)) await this.#held.output?.drain?.()
@@ -112,6 +119,23 @@ export class StepAdmission {
     }
     if (this.suspended !== undefined) throw this.suspended
     if (isFailure(stored)) throw failure
+  }
+
+  /** The history keeps the step without its result, so the result is freed when the handler drops it. */
+  #readWhole(started: StartedStep): Promise<void> {
+    const read = async () => {
+      try {
+        started.stored = await readAgain(this.#port, started.name)
+      } catch (error) {
+        this.suspended ??= error as Error
+      }
+    }
+    return (this.#reading = this.#reading?.then(read) ?? read())
+  }
+
+  /** A parallel branch that waits for a large result has not passed its later stored steps yet. */
+  async #afterReads(): Promise<void> {
+    for (let awaited: unknown; awaited !== this.#reading; await nextTurn()) await (awaited = this.#reading)
   }
 }
 

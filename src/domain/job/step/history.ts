@@ -32,7 +32,7 @@ export interface StartedStep {
   readonly name: string
   readonly position: number
   /** The step as an earlier attempt stored it. */
-  readonly stored: StepRecord | undefined
+  stored: StepRecord | undefined
 }
 
 /** For a first attempt, which has no stored steps. */

@@ -202,7 +202,10 @@ export class Run extends Scene {
   async storedText(): Promise<string> {
     const { jobs, operations } = this.store
     const rows = await Promise.all(this.ids.flatMap((id) => [jobs.find(id), jobs.steps(id), operations.lookup(id)]))
-    const output = await jobs.output(this.ids.map((id) => ({ id, after: OUTPUT_ROW })))
+    const output = await jobs.output(
+      this.ids.map((id) => ({ id, after: OUTPUT_ROW })),
+      2 ** 30,
+    )
     return JSON.stringify([rows, output], (_name, value: unknown) =>
       typeof value === 'bigint' ? String(value) : value,
     )

@@ -1,6 +1,8 @@
 /** The output of jobs, as followers in another process get it. */
 import { randomBytes } from 'node:crypto'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { OUTPUT_ROW } from '../../../../src/contracts/store/job/output.ts'
+import { identify } from '../../../../src/domain/operation/identity.ts'
 import {
   createOnce,
   type FollowEvent,
@@ -24,6 +26,13 @@ const failure = (status: number) => Object.assign(new Error('failed'), { status 
 
 export const model = (op: Op, call: () => unknown, name = 'model', options: object = {}): Promise<unknown> =>
   op.effect(name, { request: {}, delivery: 'at-least-once', call, ...options })
+
+/** Each step stores its output before its result, so this writes a row for each value. */
+async function inSteps(op: Op, values: readonly unknown[]): Promise<void> {
+  for (const [at, value] of values.entries()) await op.memo(`step-${at}`, () => op.emit(value))
+}
+
+const numbers = (length: number) => Array.from({ length }, (_, at) => at)
 
 /** Applies the events as an application would. */
 export class Follower {
@@ -88,6 +97,12 @@ export class OutputScene {
     return this.follow()
   }
 
+  async storedRows(): Promise<number> {
+    const { id } = identify(JOB.scope, JOB.key)
+    const [page] = await this.place.connect().jobs.output([{ id, after: OUTPUT_ROW }], 2 ** 30)
+    return page?.rows.length ?? 0
+  }
+
   follow(after?: number): Follower {
     return new Follower(this.reader.follow(JOB, { after }))
   }
@@ -122,7 +137,8 @@ export function outputCases(open: () => Promise<Place>): void {
     ])
     expect((await own.follow().ended()).events).toEqual(live.events)
     const { id } = live.events[1] as { id: number }
-    expect((await own.follow(id).ended()).events).toEqual(live.events.slice(2))
+    const { events } = await own.follow(id).ended()
+    expect(events.filter(({ type }) => type !== 'reset')).toEqual(live.events.slice(2))
     expect((await own.once.admin.show(JOB))?.steps.map(({ name }) => name)).toEqual(['model', 'count'])
   })
 
@@ -285,6 +301,66 @@ export function outputCases(open: () => Promise<Place>): void {
     const following = own.follow()
     if (how === 'erase') expect((await following.ended()).events).toMatchObject([{ type: 'end', isUnavailable: true }])
     else await expect(following.done).rejects.toMatchObject({ code: 'RESULT_UNAVAILABLE' })
+  })
+
+  test.for(['plain', 'encrypted'])('the %s rows of a finished job are merged, and each id stays valid', async (how) => {
+    const last = new Latch()
+    const own = await scene(
+      async (op) => {
+        await inSteps(op, numbers(12))
+        await last.wait()
+      },
+      how === 'plain' ? {} : { encryption: { current: 'a', keys: { a: randomBytes(32) } } },
+    )
+    const live = await own.start()
+    const attempt = own.attempt()
+    await live.has(11)
+    expect(await own.storedRows()).toBeGreaterThanOrEqual(12)
+    last.open()
+    await Promise.all([attempt, live.done])
+    expect(await own.storedRows()).toBe(1)
+    expect((await own.follow().ended()).events).toEqual(live.events)
+    const ids = live.events.flatMap((event) => (event.type === 'output' ? event.id : []))
+    const resumed = await Promise.all(ids.map((id) => own.follow(id).ended()))
+    expect(resumed.map(({ values }) => values)).toEqual(numbers(12).map((at) => numbers(12).slice(at + 1)))
+  })
+
+  test('a follower that rests while its rows are merged gets each value once', async () => {
+    const rest = new Latch()
+    const own = await scene(async (op) => {
+      await model(op, () => op.emit('first'))
+      await rest.wait()
+      await inSteps(op, numbers(8))
+    })
+    await own.reader.start(JOB)
+    const attempt = own.attempt()
+    const events = own.reader.follow(JOB)[Symbol.asyncIterator]()
+    expect(await events.next()).toMatchObject({ value: { value: 'first' } })
+    rest.open()
+    await attempt
+    expect(await own.storedRows()).toBe(1)
+    const later = await new Follower({ [Symbol.asyncIterator]: () => events }).ended()
+    expect([later.values, later.events.length]).toEqual([numbers(8), 9])
+  })
+
+  test('a long output is read in pages, and a follower that lacks nothing reads one row', async () => {
+    const place = await open()
+    const store = place.connect()
+    const values = numbers(10_000).map((at) => `${at} ${'x'.repeat(100)}`)
+    const own = new OutputScene({ ...place, connect: () => store }, (op) =>
+      model(op, () => values.forEach((one) => op.emit(one))),
+    )
+    await own.attempt()
+    const reads = vi.spyOn(store.jobs, 'output')
+    const largestRead = () =>
+      Math.max(...reads.mock.settledResults.map(({ value }) => JSON.stringify(value as unknown).length))
+    const { events } = await own.follow().ended()
+    expect(events.flatMap((event) => (event.type === 'output' ? [event.value] : []))).toEqual(values)
+    expect(largestRead()).toBeLessThan(320_000)
+    reads.mockClear()
+    const again = await own.follow((events.at(-2) as { id: number }).id).ended()
+    expect([again.events.length, reads.mock.calls.length]).toEqual([1, 1])
+    expect(largestRead()).toBeLessThan(40_000)
   })
 
   test('a burst takes few writes, and a thousand followers share their reads', async () => {

@@ -7,7 +7,8 @@
  * @module
  */
 
-import { NO_RESULT } from '../../../../contracts/store/job/job-store.ts'
+import { ENCRYPTED, NO_RESULT, SMALL_STEP_BYTES, STEPS_BYTES_MAX } from '../../../../contracts/store/job/job-store.ts'
+import { OUTCOME_VERSION } from '../../../../domain/operation/outcome.ts'
 import type { ReadStep, StepsRequest } from '../../../../domain/stored/step-reads.ts'
 import { stepRecordOf } from '../../../../domain/stored/step-rows.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
@@ -17,7 +18,11 @@ import { STEPS, type StepDocument } from './documents.ts'
 import { HAS_OUTPUT_NAME, LAST_OUTPUT, NO_OUTPUT } from './output.ts'
 import { type Read, stepKey, stepRowOf } from './rows.ts'
 
-type Found = Read<StepDocument> & { readonly stamp?: number | null; readonly isRest?: boolean }
+type Found = Read<StepDocument> & {
+  readonly stamp?: number | null
+  readonly isRest?: boolean
+  readonly isLeftOut?: true
+}
 
 const IS_FINAL = {
   $and: [{ $eq: ['$state', 'done'] }, { $ne: ['$resultVersion', NO_RESULT] }, { $not: HAS_OUTPUT_NAME }],
@@ -35,6 +40,7 @@ export async function readSteps(
     { $match: { $or } },
     ...(requests.some(({ withOutput }) => withOutput) ? LAST_OUTPUT : []),
     ...(requests.some(({ isReplay }) => isReplay) ? [{ $set: { stamp: STAMP } }] : []),
+    ...(requests.some(({ mayLeaveOut }) => mayLeaveOut) ? withoutLarge(requests) : []),
     ...(requests.some(({ known }) => known) ? withoutKnown(requests) : []),
     { $sort: { position: 1, name: 1 } },
     { $set: { now: NOW } },
@@ -51,6 +57,26 @@ export async function readSteps(
   )
 }
 
+function withoutLarge(requests: readonly StepsRequest[]): Document[] {
+  const bytes = { $add: ['$result', '$effect.request'].map((text) => ({ $strLenBytes: { $ifNull: [text, ''] } })) }
+  const isLeftOut = {
+    $and: [
+      { $in: ['$operation', literal(requests.flatMap(({ id, mayLeaveOut }) => (mayLeaveOut ? [id] : [])))] },
+      { $eq: ['$state', 'done'] },
+      { $gte: ['$position', 0] },
+      { $in: ['$resultVersion', [OUTCOME_VERSION, OUTCOME_VERSION + ENCRYPTED]] },
+      { $gt: [bytes, SMALL_STEP_BYTES] },
+      { $gt: ['$allBytes', STEPS_BYTES_MAX] },
+    ],
+  }
+  const effect = { $cond: ['$effect', { $mergeObjects: ['$effect', { request: '' }] }, '$$REMOVE'] }
+  const emptied = { $mergeObjects: ['$$ROOT', { result: null, isLeftOut: true, effect }] }
+  return [
+    { $setWindowFields: { partitionBy: '$operation', output: { allBytes: { $sum: bytes } } } },
+    { $replaceWith: { $cond: [isLeftOut, emptied, '$$ROOT'] } },
+  ]
+}
+
 function withoutKnown(requests: readonly StepsRequest[]): Document[] {
   const place = { $indexOfArray: [literal(requests.map(({ id }) => id)), '$operation'] }
   const fence = { $arrayElemAt: [requests.map(({ known }) => Number(known?.fence ?? 0)), place] }
@@ -65,7 +91,7 @@ function withoutKnown(requests: readonly StepsRequest[]): Document[] {
 
 function readStepOf(found: Found): ReadStep {
   return {
-    step: stepRecordOf(stepRowOf(found), found.now.getTime()),
+    step: { ...stepRecordOf(stepRowOf(found), found.now.getTime()), ...(found.isLeftOut && { isLeftOut: true }) },
     stamp: found.stamp ?? null,
     isRest: found.isRest === true,
   }

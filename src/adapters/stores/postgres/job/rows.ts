@@ -110,6 +110,7 @@ function toStep(row: Row): StepRecord {
     resultVersion: Number(row['result_version']),
     fence: BigInt(String(row['fence'])),
     ...(typeof row['verdict'] === 'string' && { verdict: row['verdict'] as StepRecord['verdict'] }),
+    ...(row['is_left_out'] === true && { isLeftOut: true as const }),
   }
   const delivery = textOrNull(row['delivery'])
   if (delivery === null) return step
@@ -188,6 +189,7 @@ export function positionsOf({ rows }: PgResult): ReadonlySet<number> {
 export function toOutputPages(rows: readonly Row[]): OutputPage[] {
   return [...Map.groupBy(rows, (row) => row['place']).values()].map((page) => ({
     state: (page[0]?.['state'] ?? undefined) as OutputPage['state'],
+    isCut: page[0]?.['is_cut'] === true,
     rows: page
       .filter((row) => row['name'] !== null)
       .map((row) => ({

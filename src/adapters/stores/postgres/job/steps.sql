@@ -6,24 +6,28 @@
 -- name: job.steps
 -- Each request (src/domain/stored/step-reads.ts) gets a row without a name if it has no steps, so that `standby` is always there.
 -- A former primary that only reads lacks the newest steps as a standby does. A restored server gives out the same `xmin` again.
+-- `is_left_out` follows `StepsOptions.mayLeaveOut`.
 select place,
   case when may_be_stale then pg_catalog.pg_is_in_recovery()
     else pg_catalog.current_setting('transaction_read_only')::boolean end as standby,
-  name, position, type, state, result, result_version, fence, delivery, request, request_hash,
-  provider_key, key_generation, attempts, looks, evidence, facts, may_change, verdict, stamp, is_rest,
+  name, position, type, state, case when not is_left_out then result end as result, result_version, fence, delivery,
+  case when is_left_out then '' else request end as request, request_hash, is_left_out, provider_key, key_generation, attempts, looks, evidence, facts, may_change, verdict, stamp, is_rest,
   extract(epoch from pg_catalog.clock_timestamp() - first_attempt_at) * 1000 as first_attempt_age_ms,
   extract(epoch from pg_catalog.clock_timestamp() - last_attempt_at) * 1000 as last_attempt_age_ms,
   case when state = 'unknown'
     then extract(epoch from pg_catalog.clock_timestamp() - unknown_since) * 1000 end as unknown_age_ms
 from unnest(
   (select :id::uuid[]), (select :name::text[]), (select :mayBeStale::boolean[]), (select :withOutput::boolean[]),
-  (select :isReplay::boolean[]), (select :knownFence::bigint[]), (select :knownSum::bigint[])
-) with ordinality asked (id, only_name, may_be_stale, with_output, is_replay, known_fence, known_sum, place)
+  (select :isReplay::boolean[]), (select :knownFence::bigint[]), (select :knownSum::bigint[]), (select :mayLeaveOut::boolean[])
+) with ordinality asked (id, only_name, may_be_stale, with_output, is_replay, known_fence, known_sum, may_leave_out, place)
 left join lateral (
-  select *, pg_catalog.sum(stamp) filter (where fence < known_fence) over () = known_sum as is_rest
+  select *, pg_catalog.sum(stamp) filter (where fence < known_fence) over () = known_sum as is_rest,
+    may_leave_out and state = 'done' and position >= 0 and result_version in (1, 1001) and bytes > 16384
+      and pg_catalog.sum(bytes) over () > 16777216 as is_left_out
   from (
     select name, position, type, state, result, result_version, fence, delivery, request, request_hash, provider_key, key_generation,
       attempts, looks, evidence, facts, may_change, verdict, first_attempt_at, last_attempt_at, unknown_since,
+      coalesce(pg_catalog.octet_length(result), 0) + coalesce(pg_catalog.octet_length(request), 0) as bytes,
       case when is_replay and state = 'done' and result_version <> 0 and name not like '#out:%'
         then pg_catalog.hashtextextended(name || ' ' || xmin::text, (pg_catalog.date_part('epoch', created_at) * 1e6)::bigint)
           & 1099511627775 end as stamp
@@ -36,14 +40,36 @@ order by place, position, name;
 
 -- name: job.output
 -- Each request gets a row without a name if it has no news. A collation may sort other names into the range.
-select place, (select state::text from :schema.operation where id = asked.id) as state, name, result, result_version
-from unnest((select :id::uuid[]), (select :after::text[])) with ordinality asked (id, after, place)
+-- `octet_length` reads no value, so only the rows of the page are fetched.
+select place, (select state::text from :schema.operation where id = asked.id) as state, name, result, result_version,
+  found = 1000 or found > pg_catalog.count(*) over (partition by place) as is_cut
+from unnest((select :id::uuid[]), (select :after::text[]), (select :isSeek::boolean[])) with ordinality asked (id, after, is_seek, place)
 left join lateral (
-  select name, result, result_version from :schema.step
-  where operation_id = asked.id and name > asked.after and name <= '#out:9999999999999999' and name like '#out:%'
-  offset 0
-) news on true
+  select name, result, result_version, pg_catalog.count(*) over () as found,
+    pg_catalog.sum(pg_catalog.octet_length(result)) over (order by name rows unbounded preceding exclude current row) as bytes_before
+  from (
+    select name, result, result_version from :schema.step
+    where operation_id = asked.id and name <= '#out:9999999999999999' and name like '#out:%' and (asked.is_seek or name <> asked.after)
+      and name >= coalesce(case when asked.is_seek then (
+        select name from :schema.step
+        where operation_id = asked.id and name between '#out:' and asked.after and name like '#out:%'
+        order by name desc limit 1) end, asked.after)
+    order by name limit 1000
+  ) following
+) news on coalesce(bytes_before, 0) < :bytesMax::integer
 order by place, name;
+
+-- name: job.merge_output
+-- prepared: no
+-- An erasure or a purge locks the operation first, and must not meet this statement among the steps.
+with merged as (
+  update :schema.step set result = :result::text, result_version = :resultVersion::smallint
+  where operation_id = (select id from :schema.operation where id = :id::uuid for share skip locked)
+    and name = :name::text and result is not null
+  returning 1
+)
+delete from :schema.step
+where exists (select from merged) and operation_id = :id::uuid and name >= :first::text and name < :name::text and name like '#out:%';
 
 -- name: job.write_step
 -- columns: flags
