@@ -67,7 +67,9 @@ const mail = once.define('mail', {
   handler: (op, { body }: { readonly body: unknown }) => call(op, (body as Paid).receipt, { reconcile: undefined }),
 })
 const letter = (op: LiveOp<Tx>, reference: string) => call(op, { reference, delivery: 'at-most-once' })
-const OF_BULK = { ...SHORT_LEASE, ...RETRIES, key: (reference: string) => reference }
+/** An election outlasts a short lease. If that ends between the intent of a letter and its call, the letter is rightly `unknown`. */
+const BULK_LEASE = url.startsWith('mongodb') ? {} : SHORT_LEASE
+const OF_BULK = { ...BULK_LEASE, ...RETRIES, key: (reference: string) => reference }
 const queued = once.define('queued', { ...OF_BULK, limit: { perSecond: BULK.perSecond }, handler: letter })
 const waiting = once.define('waiting', {
   ...OF_BULK,

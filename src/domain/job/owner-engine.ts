@@ -173,10 +173,10 @@ function decryptedStep(step: StepRecord, id: string, ring: KeyRing): StepRecord 
     })
   }
   const plain =
-    result === null || !isEncryptedResult(resultVersion)
+    (result === null && step.isLeftOut !== true) || !isEncryptedResult(resultVersion)
       ? {}
       : {
-          result: decryptText(result, stepPlace('result', id, name), ring),
+          result: result && decryptText(result, stepPlace('result', id, name), ring),
           resultVersion: resultVersion - ENCRYPTED,
         }
   if (effect === undefined || !isEncrypted(effect.requestHash)) return { ...step, ...plain }

@@ -167,11 +167,11 @@ export class StreamedBody {
 
   /** Whole, unless it has gone out or nobody waits for it. */
   get bytes(): Buffer {
-    return this.#written.from(0)
+    return this.#written.last(this.#written.length)
   }
 
   get isBetweenEvents(): boolean {
-    const last = this.#written.from(this.#written.length - 3)
+    const last = this.#written.last(3)
     return last.length === 0 || BLANK_LINE.test(last.toString('latin1'))
   }
 
@@ -197,7 +197,7 @@ export class StreamedBody {
     this.#stopGathering?.()
     this.#stopGathering = undefined
     if (this.#phase !== 'live' || this.#sent === this.#written.length) return
-    const unsent = this.#written.from(this.#sent)
+    const unsent = this.#written.last(this.#written.length - this.#sent)
     this.#sent = this.#written.length
     if (this.#host?.write(unsent) === false) this.#stopGathering = after(GATHER_MS, () => this.#send())
   }

@@ -1,52 +1,57 @@
 /**
- * Written bytes: the body of a streamed route in one buffer, in which each writer has ranges. An object for each write of a token would take
- * thirty times its size. Pure.
+ * Written bytes: the body of a streamed route in a few blocks, in which each writer has ranges. An object for each write of a token would
+ * take thirty times its size, and a buffer that grows would leave its copies with a slow caller. Pure.
  *
  * @module
  */
 
+const BLOCK_BYTES_MAX = 65_536
+
 interface Range {
   /** Undefined for the handler. */
   readonly writer: object | undefined
+  readonly block: Buffer
   readonly start: number
   end: number
 }
 
 export class WrittenBytes {
-  /** Bytes in it never change, because a host may still hold a view of them. */
-  #buffer: Buffer = Buffer.alloc(0)
+  length = 0
   readonly #ranges: Range[] = []
 
-  get length(): number {
-    return this.#ranges.at(-1)?.end ?? 0
-  }
-
   add(writer: object | undefined, bytes: Uint8Array): void {
-    const start = this.length
-    const end = start + bytes.byteLength
-    if (end > this.#buffer.length) this.#buffer = Buffer.concat([this.from(0)], Math.max(end, Math.ceil(1.5 * start)))
-    this.#buffer.set(bytes, start)
     const last = this.#ranges.at(-1)
-    if (last !== undefined && last.writer === writer) last.end = end
-    else this.#ranges.push({ writer, start, end })
+    const fits = last !== undefined && last.end + bytes.byteLength <= last.block.length
+    const block = fits ? last.block : Buffer.alloc(Math.max(bytes.byteLength, Math.min(this.length, BLOCK_BYTES_MAX)))
+    const start = fits ? last.end : 0
+    block.set(bytes, start)
+    if (fits && last.writer === writer) last.end += bytes.byteLength
+    else this.#ranges.push({ writer, block, start, end: start + bytes.byteLength })
+    this.length += bytes.byteLength
   }
 
-  /** A view. */
-  from(start: number): Buffer {
-    return this.#buffer.subarray(Math.max(0, start), this.length)
+  /** The bytes at the end. They never change, so a host may keep them. */
+  last(count: number): Buffer {
+    const views: Buffer[] = []
+    for (let at = this.#ranges.length - 1, left = count; at >= 0 && left > 0; at--) {
+      const view = viewOf(this.#ranges[at] as Range).subarray(-left)
+      views.push(view)
+      left -= view.length
+    }
+    return views.length === 1 ? (views[0] as Buffer) : Buffer.concat(views.reverse())
   }
 
   of(writer: object): Buffer {
-    return Buffer.concat(this.#ranges.flatMap((range) => (range.writer === writer ? [this.#in(range)] : [])))
+    return Buffer.concat(this.#ranges.filter((range) => range.writer === writer).map(viewOf))
   }
 
   without(writer: object): WrittenBytes {
     const rest = new WrittenBytes()
-    for (const range of this.#ranges) if (range.writer !== writer) rest.add(range.writer, this.#in(range))
+    for (const range of this.#ranges) if (range.writer !== writer) rest.add(range.writer, viewOf(range))
     return rest
   }
+}
 
-  #in({ start, end }: Range): Buffer {
-    return this.#buffer.subarray(start, end)
-  }
+function viewOf({ block, start, end }: Range): Buffer {
+  return block.subarray(start, end)
 }

@@ -34,7 +34,8 @@ async function answers(count: number, tokens: number): Promise<string[]> {
   const places: string[] = []
   for (let at = 0; at < count; at++)
     places.push(((await (await route(post(`question-${at}`))).json()) as { location: string }).location)
-  await once.worker({ kinds: [kind] }).drain()
+  const worker = await once.work()
+  await worker.drain({ timeoutMs: 1_000_000 })
   return places
 }
 

@@ -37,7 +37,6 @@ export function smallHeapCases({ heapMb, answers, tokens, pages }: Size): void {
 
   test('an open stream of tokens holds less than three times its bytes, although its caller reads nothing', async () => {
     const run = await onDatabase()
-    const share = await run('stream', tokens)
-    expect([typeof share, Number(share) < 3]).toEqual(['number', true])
+    expect(await run('stream', tokens)).toBeLessThan(3)
   })
 }
