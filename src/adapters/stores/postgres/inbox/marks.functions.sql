@@ -26,6 +26,19 @@ begin
 end
 $function$;
 
+-- Whether any row of this key waits. The settings of `inbox_behind` would cost a consumer a sixth of its rate.
+create or replace function :schema.inbox_has_key(p_consumer text, p_key text)
+  returns boolean
+  language plpgsql
+  stable
+  set enable_seqscan to 'off'
+as $function$
+begin
+  return (select seq from :schema.inbox_waiting where consumer = p_consumer and ordering_key = p_key order by ordering_key, seq limit 1)
+    is not null;
+end
+$function$;
+
 -- Those of the messages of one transaction that must wait for an earlier row of their key. A message does not wait for a row
 -- that comes before it in the list, unless that one waits. Without `p_may_wait` every row of its key counts as earlier.
 -- So it does for the copy of a quarantined message, because only an attempt at that message's row can free the key.

@@ -7,8 +7,9 @@
 
 -- name: inbox.mark
 -- columns: xid, marks
--- The usual gate, sent together with the handler's first statement. It aborts the transaction if the mark exists (23505)
--- or the message is busy (a null id, 23502). It repeats the checks of the function `open` to save the call.
+-- The usual gate, for a message that is probably new. It aborts the transaction if the mark exists (23505), or if the message is
+-- busy or a row of `stopKey` waits (a null id, 23502).
+-- It repeats the checks of the function `open` to save the call.
 -- With `select` instead of `values`, the server would set up a subquery at each run.
 insert into :schema.inbox as mark (id, consumer, source, message_id, fingerprint, member_digests, expires_at)
 values (
@@ -23,6 +24,7 @@ values (
       when '0' then pg_catalog.set_config('transaction_timeout', :idleTimeoutMs::text, true)
       else :schema.limit_transaction(:idleTimeoutMs::text, pg_catalog.current_setting('transaction_timeout', true))::text
     end is null then null
+    when :stopKey::text is not null and :schema.inbox_has_key(:consumer::text, :stopKey::text) then null
     else :id::uuid
   end,
   :consumer::text, :source::text, :messageId::text, :fingerprint::bytea, :memberDigests::bytea,
@@ -32,7 +34,7 @@ returning pg_catalog.pg_current_xact_id()::text as xid;
 
 -- name: inbox.mark_first
 -- columns: xid, marks
--- The gate for a handler that waits for the verdict. If the mark exists, or an earlier message of `stopKey` waits, `marks`
+-- The gate for a message that may be known or behind. If the mark exists, or an earlier message of `stopKey` waits, `marks`
 -- is 0 and inbox.verdicts gives the reason. The checks are those of inbox.mark.
 with marked as (
   insert into :schema.inbox as mark (id, consumer, source, message_id, fingerprint, member_digests, expires_at)
@@ -97,6 +99,7 @@ from (select pg_catalog.pg_current_xact_id()::text as xid, pg_catalog.count(*)::
 -- name: inbox.mark_many
 -- columns: xid, marks
 -- The gate of a batch. An existing mark aborts the transaction (23505), because `on conflict` costs half as much again.
+-- So does a waiting row of one of `stopKeys` (a null id, 23502).
 -- Rows are inserted in the order of their ids, so two batches with the same messages cannot deadlock.
 with opened as materialized (
   select
@@ -105,10 +108,12 @@ with opened as materialized (
       when pg_catalog.set_config('effectively_once.lock_timeout', pg_catalog.current_setting('lock_timeout'), true)
         is not null then :lockTimeoutMs::text
     end, true),
-    pg_catalog.clock_timestamp() + :retentionMs::bigint * interval '1 millisecond' as expires_at
+    pg_catalog.clock_timestamp() + :retentionMs::bigint * interval '1 millisecond' as expires_at,
+    :stopKeys::text[] is null or :schema.inbox_behind(:consumer::text, :ids::uuid[], :stopKeys::text[], false) = '{}' as is_free
 ), marked as (
   insert into :schema.inbox (id, consumer, source, message_id, fingerprint, member_digests, expires_at)
-  select given.id, :consumer::text, given.source, given.message_id, given.fingerprint, given.member_digests, opened.expires_at
+  select case when opened.is_free then given.id end, :consumer::text, given.source, given.message_id, given.fingerprint,
+    given.member_digests, opened.expires_at
   from opened, unnest(:ids::uuid[], :messageIds::text[], :fingerprints::bytea[], :memberDigests::bytea[], :sources::text[])
     as given(id, message_id, fingerprint, member_digests, source)
   order by given.id
@@ -121,7 +126,7 @@ from (select pg_catalog.pg_current_xact_id()::text as xid, pg_catalog.count(*)::
 
 -- name: inbox.mark_many_first
 -- columns: xid, marks
--- The gate of a batch that waits for its verdicts. It skips existing marks, and messages that are behind a waiting row.
+-- The gate of a batch that needs a verdict for each message. It skips existing marks, and messages that are behind a waiting row.
 with opened as materialized (
   select
     :schema.open(:idleTimeoutMs::text),

@@ -151,7 +151,7 @@ export class InboxOpener<C extends PgClient> {
       idleTimeoutMs: String(options.idleTimeoutMs),
       lockTimeoutMs: LOCK_TIMEOUT_MS,
     }
-    if (!options.marksFirst) return this.#sql.mark(values)
+    if (mayAbort(options)) return this.#sql.mark(values)
     return override === true ? this.#sql.markOverride(values) : this.#sql.markFirst(values)
   }
 
@@ -168,8 +168,9 @@ export class InboxOpener<C extends PgClient> {
       idleTimeoutMs: String(options.idleTimeoutMs),
       lockTimeoutMs: LOCK_TIMEOUT_MS,
     }
-    if (!options.marksFirst) return this.#sql.markMany(values)
     const stopKeys = runs.map((run) => run.stopKey ?? null)
+    if (mayAbort(options))
+      return this.#sql.markMany({ ...values, stopKeys: stopKeys.some((key) => key !== null) ? stopKeys : null })
     return this.#sql.markManyFirst({ ...values, stopKeys, claimed: runs[0]?.claim !== undefined })
   }
 }
@@ -292,6 +293,11 @@ class InboxHooks implements PostgresHooks<Verdicts, undefined> {
       return known.verdict === 'new' ? 'duplicate' : known.verdict
     })
   }
+}
+
+/** A gate that aborts the transaction is much cheaper than one that gives a verdict for each message. */
+function mayAbort({ marksFirst, expectsNew }: InboxOpenOptions): boolean {
+  return !marksFirst || expectsNew === true
 }
 
 /** The first run of each mark. */

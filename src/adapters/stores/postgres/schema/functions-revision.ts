@@ -1,5 +1,5 @@
 // Written by `npm run schema`, which raises the revision if the checksum of the functions has changed.
 export const REVISION = {
-  revision: 14,
-  checksum: 'e27783982834969f30bf454f50a9c3c86ba769480810ea052baa24d7a9807474',
+  revision: 15,
+  checksum: 'd35c4db6f791a4e9e703f378e0a8add1758b17ba189d0a5ac1f9e3ac4b10c483',
 }
