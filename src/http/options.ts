@@ -293,8 +293,8 @@ export interface RouteOptions<Req> extends LateRepeatOptions {
    * @remarks
    * With `Accept: text/event-stream`, the status URL of an accepted job sends the events of `kind.follow`. The data of `output` and
    * `reset` is `{ step, value }`, and that of `end` is the usual status. While the job runs, `authorizeReplay` gets the state
-   * `succeeded`. A connection ends after 15 seconds and at `once.close()`; the caller resumes with `Last-Event-ID`, and its rights are
-   * checked again. If the job waits for a person, the last event is `status`.
+   * `succeeded`. A connection ends after 15 seconds and at `once.close()`; the caller resumes with `Last-Event-ID` or `?lastEventId=`,
+   * and its rights are checked again. If the job waits for a person, the last event is `status`.
    */
   readonly statusPath?: string | undefined
   /** Status for a key that was used with another request. Default 422. */

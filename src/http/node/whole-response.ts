@@ -16,6 +16,7 @@ export function sendWhole(response: ServerResponse, answer: StatusResponse): voi
   if (response.headersSent || response.writableEnded) return void answer.events?.cancel()
   if (answer.events !== undefined) {
     writeHeaders(response, answer.headers)
+    response.statusCode = answer.status
     // The caller connects again after an error.
     return void process
       .getBuiltinModule('node:stream/promises')
@@ -49,8 +50,10 @@ export function setReasonPhrase(response: ServerResponse, reason: string | undef
   if (ownsSocket(response)) response.statusMessage = reason as string
 }
 
+/** HTTP/2 forbids `connection`, and Node.js warns of it. */
 export function writeHeaders(response: ServerResponse, headers: HeaderList): void {
-  for (const [name, value] of groupedHeaders(headers)) response.setHeader(name, value)
+  for (const [name, value] of groupedHeaders(headers))
+    if (name !== 'connection' || ownsSocket(response)) response.setHeader(name, value)
 }
 
 export function headerEntries(response: ServerResponse): HeaderEntry[] {

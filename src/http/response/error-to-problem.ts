@@ -81,7 +81,7 @@ function conflicted(cause: unknown): OnceError {
   )
 }
 
-function isClientError(error: unknown): boolean {
+export function isClientError(error: unknown): boolean {
   const { status, statusCode } = Object(error) as Record<string, unknown>
   return Number(status ?? statusCode ?? 500) < 500
 }

@@ -2,7 +2,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createOperation } from '../../../src/client/index.ts'
 import { JobOutput, type OnOutput } from '../../../src/client/job-output.ts'
-import { createOnce, type LiveOp } from '../../../src/index.ts'
+import { createOnce, type LiveOp, OnceError } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import type { Adapter, Call, ScenarioOptions } from '../../support/http/adapter.ts'
@@ -25,7 +25,10 @@ async function accepting(adapter: Adapter, handler: (op: LiveOp<unknown>) => unk
       return { status: 202, headers, body: JSON.stringify(job) }
     },
   }
-  const served = await adapter.serve(once, [route], { authorizeReplay: options.authorizeReplay })
+  const served = await adapter.serve(once, [route], {
+    authorizeReplay: options.authorizeReplay,
+    onError: options.onError,
+  })
   await once.work()
   onTestFinished(async () => void (await Promise.all([served.close(), once.stop({ stopTimeoutMs: 0 })])))
   const url = `http://127.0.0.1:${served.port}`
@@ -34,14 +37,15 @@ async function accepting(adapter: Adapter, handler: (op: LiveOp<unknown>) => unk
     const { location } = (await (await fetch(`${url}/answers`, { method: 'POST', headers })).json()) as {
       location: string
     }
-    return async (more: Record<string, string> = {}) =>
+    return async (more: Record<string, string> = {}, query = '') =>
       new Reading(
-        await fetch(url + location, { headers: { 'x-tenant': 'acme', accept: 'text/event-stream', ...more } }),
+        await fetch(url + location + query, { headers: { 'x-tenant': 'acme', accept: 'text/event-stream', ...more } }),
       )
   }
   return { store, once, url, post }
 }
 
+const RETRY = 'retry: 1000\n\n'
 const idsOf = ({ text }: Reading) => [...text.matchAll(/^id: (.*)$/gm)].map(([, id = '']) => id)
 const withoutIds = ({ text }: Reading) => text.replaceAll(/^id: \d+\n|"operation_ref":"[^"]*",/gm, '')
 
@@ -60,7 +64,7 @@ describe.for(ADAPTERS)('$name', (adapter) => {
     expect((await get({ 'x-tenant': 'other' })).status).toBe(404)
     slow.open()
     expect([await live.ended, live.headers.get('content-type')]).toEqual([true, 'text/event-stream'])
-    expect(live.headers.get('connection')).toBe('close')
+    expect([live.status, live.headers.get('connection')]).toEqual([200, 'close'])
     const [retry, first, second, end] = withoutIds(live).split('\n\n')
     expect([retry, first, second]).toEqual([
       'retry: 250',
@@ -73,7 +77,20 @@ describe.for(ADAPTERS)('$name', (adapter) => {
     const resumed = await get({ 'last-event-id': idsOf(live)[0] as string })
     await resumed.ended
     expect(idsOf(resumed)).toEqual(idsOf(live).slice(1))
-    expect((await get({ 'last-event-id': 'end' })).status).toBe(204)
+    const query = `?lang=de&lastEventId=${idsOf(live)[0]}`
+    const byQuery = await get({}, query)
+    await byQuery.ended
+    expect(byQuery.text).toBe(resumed.text)
+    expect((await get({ 'last-event-id': 'end' }, query)).status).toBe(204)
+  })
+
+  test('a hook that fails sends only retry to a caller that accepts events, and is reported', async () => {
+    const [error, onError] = [new Error('the session store is down'), vi.fn<() => void>()]
+    const { post } = await accepting(adapter, () => 'whole', { authorizeReplay: () => Promise.reject(error), onError })
+    const failed = await (await post())()
+    await failed.has('\n\n')
+    expect([failed.status, failed.headers.get('content-type'), failed.text]).toEqual([200, 'text/event-stream', RETRY])
+    expect(onError.mock.calls).toEqual([[error, { tenant: 'acme' }]])
   })
 })
 
@@ -83,6 +100,32 @@ test('a caller who may not see the result gets no output', async () => {
     expect((await (await post())()).status).toBe(403)
   }
 })
+
+test('a hook that throws a 4xx stops a caller that accepts events', async () => {
+  const [koa] = ADAPTERS.filter(({ name }) => name === 'koa') as [Adapter]
+  const authorizeReplay = () => Promise.reject(Object.assign(new Error('signed out'), { status: 401 }))
+  const { post } = await accepting(koa, () => 'whole', { authorizeReplay })
+  expect((await (await post())()).status).toBe(401)
+})
+
+test.for([new Error('the session store is down'), new OnceError('TOO_BUSY', 'No connection is free')])(
+  'a failure in the middle of a stream sends only retry, and the next connection gets the end: %s',
+  async (error) => {
+    const slow = new Latch()
+    const authorizeReplay = vi.fn<() => Promise<boolean>>().mockResolvedValue(true)
+    const { post } = await accepting(NODE, (op) => (op.emit('one'), slow.wait()), { authorizeReplay })
+    const get = await post()
+    const live = await get()
+    await live.has('one')
+    authorizeReplay.mockRejectedValueOnce(error)
+    slow.open()
+    expect(await live.ended).toBe(true)
+    expect(withoutIds(live).split('"one"}\n\n')[1]).toBe(RETRY)
+    const resumed = await get({ 'last-event-id': idsOf(live)[0] as string })
+    await resumed.ended
+    expect(idsOf(resumed)).toEqual(['end'])
+  },
+)
 
 test('a parked job ends the connection with its state, and without the id that stops an EventSource', async () => {
   const { post } = await accepting(NODE, () => Promise.reject(new Error('a bug')))
@@ -98,7 +141,7 @@ test('a stop of the process ends the connection without a last event, so that th
   await live.has('one')
   await once.stop({ stopTimeoutMs: 0 })
   expect(await live.ended).toBe(true)
-  expect(withoutIds(live)).toBe('retry: 250\n\nevent: output\ndata: {"step":null,"value":"one"}\n\n')
+  expect(withoutIds(live)).toBe(`retry: 250\n\nevent: output\ndata: {"step":null,"value":"one"}\n\n${RETRY}`)
   slow.open()
 })
 
