@@ -178,27 +178,29 @@ export class Sending {
   /** Asks the status resource once; undefined = go on. */
   async #ask(accepted: Accepted): Promise<OperationResult | undefined> {
     const { statusUrl, ours } = accepted
-    const extra = await this.#attemptHeaders(statusUrl)
+    const output = ours && this.#output?.isOver === false ? this.#output : undefined
+    const url = output?.urlOf(statusUrl) ?? statusUrl
+    const extra = await this.#attemptHeaders(url)
     if (extra === undefined) return this.#again(ASK_MS, 'failure')
     await this.#turn.extend(this.#now())
     const headers = new Headers(
       pairsOf(extra, 'attemptHeaders').map(([name, value]): [string, string] => [name, value]),
     )
-    const output = ours && this.#output?.isOver === false ? this.#output : undefined
     const attempted = await (output === undefined
-      ? this.#attempt('GET', statusUrl, headers, null)
-      : this.#readOutput(output, statusUrl, headers))
+      ? this.#attempt('GET', url, headers, null)
+      : this.#readOutput(output, url, headers))
     if (attempted.kind !== 'answer') return this.#failed(attempted)
     const { answer } = attempted
-    if (output !== undefined && (isEventStream(answer.headers) || answer.status === 403)) {
-      // A caller may be allowed to see the state of a job, but not its output.
-      output.isOver ||= answer.status === 403
-      this.#retries = 0
-      return output.isOver ? undefined : this.#again(0, 'progress')
-    }
     // This answer is about the status resource, not about an attempt.
     const seen = { ...this.#seen(answer), unanswered: false }
     this.#last = { kind: 'answer', status: answer.status, problem: seen.problem }
+    if (output !== undefined && (isEventStream(answer.headers) || answer.status === 403)) {
+      // A caller may be allowed to see the state of a job, but not its output.
+      output.isOver ||= answer.status === 403
+      if (!output.isOver) return this.#again(output.retryMs, output.hasFailed ? 'failure' : 'progress')
+      this.#retries = 0
+      return undefined
+    }
     const status = statusOf(answer.body)
     switch (status?.state) {
       case 'in-progress':
@@ -241,10 +243,12 @@ export class Sending {
   async #readOutput(output: JobOutput, url: string, headers: Headers): Promise<Attempted> {
     const { lastId } = output
     headers.set('accept', 'text/event-stream, application/json')
-    if (lastId !== '') headers.set('last-event-id', lastId)
     const attempted = await this.#attempt('GET', url, headers, null, (body) => output.read(body))
     if (output.thrown !== undefined) throw output.thrown.error as Error
-    if (output.lastId !== lastId) this.#deadlineAt = this.#now() + this.#deadlineMs
+    if (output.lastId !== lastId) {
+      this.#deadlineAt = this.#now() + this.#deadlineMs
+      this.#retries = 0
+    }
     return attempted
   }
 
