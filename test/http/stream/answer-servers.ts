@@ -11,7 +11,7 @@ import { ExpressAdapter } from '@nestjs/platform-express'
 import { FastifyAdapter } from '@nestjs/platform-fastify'
 import cors from 'cors'
 import express from 'express'
-import fastify from 'fastify'
+import fastify, { type FastifyInstance } from 'fastify'
 import { onTestFinished } from 'vitest'
 import * as onExpress from '../../../src/adapters/frameworks/express/index.ts'
 import * as onFastify from '../../../src/adapters/frameworks/fastify/index.ts'
@@ -58,13 +58,15 @@ const onNestWith =
     const app = await NestFactory.create<INestApplication>(module, platform() as never, { logger: false })
     app.enableCors(CORS)
     await app.init()
-    const instance = app.getHttpAdapter().getInstance() as RequestListener | ReturnType<typeof fastify>
+    const instance: RequestListener | FastifyInstance = app.getHttpAdapter().getInstance()
     if (typeof instance === 'function') return instance
     await instance.ready()
-    return instance.routing
+    return (request, response) => instance.routing(request, response)
   }
 
-const STATUS = {
+export type Framework = 'node' | 'fetch' | 'koa' | 'hono' | `${'' | 'nestjs on '}${'express' | 'fastify'}`
+
+const STATUS: Readonly<Record<Framework, Status>> = {
   node: (once, options) => withCors(onNode.operationStatus(once, options)),
   fetch: (once, options) => withCors(getRequestListener(onFetch.operationStatus(once, options))),
   express: (once, options) => express().use(cors(CORS)).get('/jobs/:ref', onExpress.operationStatus(once, options)),
@@ -87,9 +89,8 @@ const STATUS = {
     ),
   'nestjs on express': onNestWith(() => new ExpressAdapter()),
   'nestjs on fastify': onNestWith(() => new FastifyAdapter()),
-} satisfies Record<string, Status>
+}
 
-export type Framework = keyof typeof STATUS
 export const FRAMEWORKS = Object.keys(STATUS) as readonly Framework[]
 
 interface Plan<Tx> {

@@ -97,7 +97,7 @@ describe.skipIf(!installedForHeavy('chromium', hasChromium) || !canMakeCertifica
 
         const ended = { source: ['one', 'two', 'end'], client: ['one', 'two'], state: 'completed', body: 'whole' }
         expect(await page.evaluate('ended')).toEqual(ended)
-        expect(warned.mock.calls.filter(([, type]) => String(type) === 'UnsupportedWarning')).toEqual([])
+        expect(warned.mock.calls.flat()).not.toContain('UnsupportedWarning')
       },
     )
   },
