@@ -17,7 +17,7 @@ const answer = once.define('answer', {
     try {
       return await op.effect('first', { ...model, call: askFirst, attemptsMax: 2 })
     } catch (error) {
-      if (!(error instanceof EffectRefused && error.isGivenUp)) throw error
+      if (!(error instanceof EffectRefused)) throw error
       return await op.effect('second', { ...model, call: askSecond })
     }
   },
