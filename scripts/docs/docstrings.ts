@@ -85,6 +85,11 @@ import { type Context, Hono } from 'hono'
 import { idempotency, onceOf } from 'effectively-once/hono'
 type Env = { Variables: { tenant: string } }
 const app = new Hono<Env>()`,
+  'src/adapters/frameworks/hono/streaming.ts': `${APPLICATION}
+import { Hono } from 'hono'
+import { idempotency, streamText } from 'effectively-once/hono'
+const app = new Hono()
+const scope = () => 'acme'`,
   // Stands for @types/koa, which needs skipLibCheck. test/adapters/frameworks/plugins uses the real types.
   'src/adapters/frameworks/koa/index.ts': `${APPLICATION}
 import { idempotency, type KoaContext, onceOf } from 'effectively-once/koa'

@@ -38,10 +38,10 @@ export const outputMutants: readonly Mutant[] = [
       'the bytes that reconcile writes take the place',
     ],
   }),
-  ...inFile('src/adapters/frameworks/hono/stream-errors.ts', {
+  ...inFile('src/adapters/frameworks/hono/stream-writer.ts', {
     'hono-hides-its-error': [
-      'void (await callback)',
-      'void callback',
+      'this.#break(error)',
+      'void this.#writer.close()',
       ROUTE,
       'a throw between two steps cuts the stream',
     ],

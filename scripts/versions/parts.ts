@@ -44,7 +44,7 @@ const OF_SERVERS = [
 
 /** These files use Hono, Koa, NestJS, pg-boss or Graphile Worker. */
 const OF_HOSTS = [
-  ...below('adapters/frameworks', 'hono.', 'nestjs', 'plugins/'),
+  ...below('adapters/frameworks', 'hono.', 'hono-streaming.', 'nestjs', 'plugins/'),
   ...below('adapters/runners', 'graphile-worker.', 'pg-boss'),
   ...below('http', 'fetch/hono-node-response.', 'routes/', 'webhook/advice.', 'webhook/frameworks.'),
   ...below('http', 'flows/scenarios.test.', 'late-authentication.', 'reports/set-up-warnings.'),

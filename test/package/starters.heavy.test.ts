@@ -89,6 +89,28 @@ if (isRelease) {
   )
 
   test.skipIf(!installedForHeavy('chromium', hasChromium))(
+    'a finished answer keeps the focus in the form, and is still there after a reload',
+    async () => {
+      const printed = await serve('answers')
+      const browser = await startChromium(join(root, 'profile-finished'))
+      onTestFinished(() => browser.kill())
+      const page = await browser.open(await printed(/(http:\S+)\n/))
+      page.setDefaultTimeout(120_000)
+      const shown = async () => {
+        await page.locator('#status', { hasText: 'Done' }).waitFor()
+        await page.locator('#prompt:focus').waitFor()
+        return [await page.inputValue('#prompt'), await page.textContent('#answer')]
+      }
+      await page.fill('#prompt', 'Why?')
+      await page.click('#ask')
+      const finished = await shown()
+      expect(finished).toEqual(['Why?', expect.stringMatching(/^This is the first.*twice\.$/)])
+      await page.reload()
+      expect(await shown()).toEqual(finished)
+    },
+  )
+
+  test.skipIf(!installedForHeavy('chromium', hasChromium))(
     'a Stop that arrives before its question still gives the credit back',
     async () => {
       const printed = await serve('answers')
@@ -110,7 +132,7 @@ if (isRelease) {
     const file = join(root, 'answers/answers.js')
     const code = await readFile(file, 'utf8')
     onTestFinished(() => writeFile(file, code))
-    const call = 'ask(prompt, signal, (text) => op.emit({ text }))'
+    const call = 'ask(prompt, signal, onText)'
     await writeFile(file, code.replace(call, `${call}.catch(() => ${call})`))
     await expect(npm('answers', ['test'])).rejects.toMatchObject({
       stdout: expect.stringContaining('A follower ends with the first values of "first" twice'),

@@ -8,4 +8,9 @@ export interface UpgradeStep {
   readonly removes?: Readonly<Record<string, string>>
 }
 
-export const UPGRADE_STEPS: readonly UpgradeStep[] = []
+export const UPGRADE_STEPS: readonly UpgradeStep[] = [
+  {
+    step: 'Import `stream`, `streamText` and `streamSSE` from `effectively-once/hono`',
+    edits: [['starters/answers/answers.js', "from 'hono/streaming'", "from 'effectively-once/hono'"]],
+  },
+]

@@ -1,9 +1,8 @@
 import { createOnce, EffectRefused, rejected } from 'effectively-once'
-import { idempotency, onceOf, operationStatus } from 'effectively-once/hono'
+import { idempotency, onceOf, operationStatus, streamText } from 'effectively-once/hono'
 import { postgres } from 'effectively-once/postgres'
 import { Hono } from 'hono'
-import { streamText } from 'hono/streaming'
-import { TOKENS_MAX } from './model.js'
+import { NoAnswer, TOKENS_MAX } from './model.js'
 
 export const TABLES = `
   create table if not exists accounts (customer text primary key, credits int not null);
@@ -37,26 +36,35 @@ export function openApp(pool, models) {
   const app = new Hono()
 
   // #region job
-  const SLOW_CALL = { delivery: 'at-least-once', timeoutMs: 120_000, warnAfterMs: 60_000 }
+  /** Returns undefined if no model has an answer. */
+  async function firstAnswer(op, prompt, { onModel, onText }) {
+    for (const [model, ask] of Object.entries(models)) {
+      onModel?.(model)
+      try {
+        return await op.effect(model, {
+          request: prompt,
+          call: (prompt, { signal }) => ask(prompt, signal, onText),
+          classify: (error) => (error instanceof NoAnswer ? 'refused' : undefined),
+          delivery: 'at-least-once',
+          attemptsMax: 2,
+          timeoutMs: 120_000,
+          warnAfterMs: 60_000,
+        })
+      } catch (error) {
+        if (!(error instanceof EffectRefused)) throw error
+      }
+    }
+  }
 
   const answer = once.define('answer', {
     whenCancelled: 'compensate', // refund also a job that is stopped in the queue
     async handler(op, { customer, prompt }) {
       op.onRejected('refund', () => refund(op, customer))
-      for (const [model, ask] of Object.entries(models)) {
-        op.emit({ model, tokensMax: TOKENS_MAX })
-        try {
-          return await op.effect(model, {
-            ...SLOW_CALL,
-            request: prompt,
-            call: (prompt, { signal }) => ask(prompt, signal, (text) => op.emit({ text })),
-            attemptsMax: 2,
-          })
-        } catch (error) {
-          if (!(error instanceof EffectRefused && error.isGivenUp)) throw error
-        }
-      }
-      return rejected({ code: 'NO_ANSWER' })
+      const text = await firstAnswer(op, prompt, {
+        onModel: (model) => op.emit({ model, tokensMax: TOKENS_MAX }),
+        onText: (text) => op.emit({ text }),
+      })
+      return text ?? rejected({ code: 'NO_ANSWER' })
     },
   })
   // #endregion
@@ -95,11 +103,9 @@ export function openApp(pool, models) {
     if (!isPaid) return c.json({ code: 'NO_CREDITS' }, 402)
     op.onRejected('refund', () => refund(op, scope(c)))
     return streamText(c, async (stream) => {
-      await op.effect('first', {
-        ...SLOW_CALL,
-        request: c.get('prompt'),
-        call: (prompt, { signal }) => models.first(prompt, signal, (text) => stream.write(text)),
-      })
+      const text = await firstAnswer(op, c.get('prompt'), { onText: (text) => stream.write(text) })
+      // The status is chosen already, so only an uncaught refusal can still reject the request.
+      if (!text) throw new EffectRefused('answer', { status: null, codes: ['NO_ANSWER'] })
     })
   })
   // #endregion

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
+import { createOperation } from 'effectively-once/client'
+import { pglite } from 'effectively-once/pglite'
 import { explore } from 'effectively-once/testing'
 import { openApp, TABLES } from './answers.js'
 import { modelAt } from './model.js'
@@ -47,10 +49,67 @@ test('the streamed route gives the whole text once, for one credit', async ({ si
     },
     async check({ query, faults }) {
       const [{ credits }] = await query('select credits from accounts')
-      const expected = faults.includes('decline') ? [20, undefined] : [19, textOf('first')]
-      assert.deepEqual([credits, text], expected)
+      if (['decline', 'throttle always'].includes(faults[0]) && credits === 20) {
+        return assert.equal(text, undefined)
+      }
+      assert.equal(credits, 19)
+      assert.ok([textOf('first'), textOf('second')].includes(text), text)
     },
     faultsMax: 1,
     signal,
   })
+})
+
+const FAILURES = {
+  'an empty answer': { text: '' },
+  'an answer of blanks': { text: ' \n' },
+  'reasoning that uses up all tokens': { text: '', finish: 'length' },
+  'half a sentence': { text: 'This is', finish: 'length' },
+  'a filtered answer': { text: 'This is', finish: 'content_filter' },
+  'a refusal of the model': { text: '', refusal: 'I cannot help with that.' },
+  'an empty account (400)': { status: 400 },
+  'an empty account (402)': { status: 402 },
+  'a retired model': { status: 404 },
+  'an overloaded provider': { status: 529 },
+}
+
+test('a failed provider costs the customer nothing', async (t) => {
+  const pool = pglite()
+  const models = {}
+  const { once, app } = openApp(pool, models)
+  await once.migrate()
+  await pool.query(TABLES)
+  await once.work()
+  t.after(async () => {
+    await once.close()
+    await pool.end()
+  })
+  const credits = async () => (await pool.query('select credits from accounts')).rows[0].credits
+
+  async function ask(path, providers) {
+    for (const [name, failure] of Object.entries(providers)) {
+      const provider = await standIn(name, failure)
+      t.after(provider.stop)
+      models[name] = modelOf(provider)
+    }
+    await pool.query('update accounts set credits = 20')
+    const fetch = async (url, init) => app.request(url, init)
+    const url = `http://127.0.0.1${path}`
+    const { state, response } = await createOperation({ url, owner: null, body: QUESTION, fetch })()
+    return { state, text: await response.text(), paid: 20 - (await credits()) }
+  }
+
+  for (const path of ['/answers', '/text']) {
+    for (const [name, failure] of Object.entries(FAILURES)) {
+      await t.test(`${path}: after ${name}, the second provider answers`, async () => {
+        const text = path === '/text' ? textOf('second') : JSON.stringify(textOf('second'))
+        const expected = { state: 'completed', text, paid: 1 }
+        assert.deepEqual(await ask(path, { first: failure, second: {} }), expected)
+      })
+      await t.test(`${path}: after ${name} from both, the credit comes back`, async () => {
+        const { state, paid } = await ask(path, { first: failure, second: failure })
+        assert.deepEqual({ state, paid }, { state: 'refused', paid: 0 })
+      })
+    }
+  }
 })

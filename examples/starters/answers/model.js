@@ -1,6 +1,10 @@
 import OpenAI from 'openai'
 
+/** Enough for the stand-ins. Raise it for a real model, whose reasoning counts too. */
 export const TOKENS_MAX = 80
+
+/** The model has responded, but with nothing that is worth a credit. */
+export class NoAnswer extends Error {}
 
 /** A model behind OpenAI's API, or behind one that is compatible with it. */
 export function modelAt({ baseURL, apiKey, model }) {
@@ -15,7 +19,12 @@ export function modelAt({ baseURL, apiKey, model }) {
       const text = chunk.choices[0]?.delta.content
       if (text) await onText(text)
     }
-    return await stream.finalContent() // throws unless the model has finished
+    // The SDK throws for a broken stream, but not for `length`, `content_filter` or a refusal.
+    const [{ finish_reason, message }] = (await stream.finalChatCompletion()).choices
+    if (finish_reason === 'stop' && !message.refusal && message.content?.trim()) {
+      return message.content
+    }
+    throw new NoAnswer(`no whole answer, with the finish reason ${finish_reason}`)
   }
   // #endregion
 

@@ -10,12 +10,17 @@ export const textOf = (name) =>
   'the page, and the answer goes on where it is. Press Stop, and you get your credit back. If a ' +
   'stream breaks, its words are taken back, so you never read one of them twice.'
 
-/** A prompt with the word `breaksAt` gets half an answer. */
-export async function standIn(name, { wordMs = 0, breaksAt } = {}) {
-  const words = textOf(name).split(/(?<= )/)
+/**
+ * A prompt with the word `breaksAt` gets half an answer. `text`, `refusal`, `finish` and `status`
+ * imitate the other ways in which a provider fails.
+ */
+export async function standIn(name, options = {}) {
+  const { wordMs = 0, breaksAt, text = textOf(name), refusal, finish = 'stop', status } = options
+  const words = text.split(/(?<= )/)
 
   async function answer(request, response) {
     const { messages } = await json(request)
+    if (status !== undefined) return response.writeHead(status).end()
     const breaks = breaksAt !== undefined && messages[0].content.toLowerCase().includes(breaksAt)
     const send = (choice) =>
       response.write(
@@ -27,7 +32,7 @@ export async function standIn(name, { wordMs = 0, breaksAt } = {}) {
       send({ delta: { role: 'assistant', content } })
       if (wordMs > 0) await sleep(wordMs)
     }
-    send({ delta: {}, finish_reason: 'stop' })
+    send({ delta: { refusal }, finish_reason: finish })
     response.end('data: [DONE]\n\n')
   }
 

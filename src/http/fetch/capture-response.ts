@@ -75,7 +75,7 @@ async function captureStream(response: Response, limits: BodyLimits, pass: boole
   let size = 0
   const again = (body: ConstructorParameters<typeof Response>[0]) => () => {
     const made = new Response(body, { status, statusText: response.statusText, headers: [...response.headers] })
-    // Hono's streamText sets this header. The host adds a length to a buffered body, and clients refuse a response with
+    // `streamText` for Hono sets this header. The host adds a length to a buffered body, and clients refuse a response with
     // both.
     made.headers.delete('transfer-encoding')
     return made

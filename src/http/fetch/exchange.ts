@@ -174,6 +174,8 @@ export function responseOf({ status, headers, body, events }: StatusResponse): R
   const made = new Headers()
   for (const [name, value] of headers) made.append(name, value)
   if (events !== undefined) return new Response(events, { status, headers: made })
+  // A handler may have announced a stream before it failed. The host adds a length, and clients refuse a response with both.
+  made.delete('transfer-encoding')
   // `Response` refuses even an empty body with a status such as 204.
   return new Response(body.byteLength === 0 ? null : (body as Uint8Array<ArrayBuffer>), { status, headers: made })
 }

@@ -14,7 +14,7 @@ import { down, StreamScene } from './stream-scene.ts'
 import { EVENTS, guarded, serving, WAYS_TO_STREAM, type WayToStream } from './ways-to-stream.ts'
 
 const wayOf = (name: string) => WAYS_TO_STREAM.find((way) => way.name === name) as WayToStream
-const [NODE, HONO] = [wayOf('node:http'), wayOf('streamSSE of Hono')]
+const [NODE, HONO] = [wayOf('node:http'), wayOf('streamSSE on Hono')]
 const UNAVAILABLE = { status: 409, text: expect.stringContaining('RESULT_UNAVAILABLE') as string }
 
 function failFirst({ attempt }: { readonly attempt: number }): void {

@@ -142,7 +142,7 @@ describe.for(WAYS_TO_STREAM)('$name', (way) => {
     expect([await scene.answer(), await scene.answer()]).toEqual([whole, whole])
     expect(await scene.place.committed()).toEqual([1])
     // Nothing in the head of this helper announces a stream.
-    expect(scene.warnings.includes('stream-held')).toBe(way.name !== 'stream of Hono')
+    expect(scene.warnings.includes('stream-held')).toBe(way.name !== 'stream on Hono')
   })
 
   test('a default route whose stream throws is rolled back', async () => {

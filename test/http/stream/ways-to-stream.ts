@@ -13,7 +13,7 @@ import type { LiveOnce } from '../../../src/index.ts'
 import type { Adapter, ScenarioOptions, Served } from '../../support/http/adapter.ts'
 import { listen } from '../../support/http/adapters/node.ts'
 import { ADAPTERS } from '../../support/http/everywhere.ts'
-import { getRequestListener, Hono, type HonoCtx, honoStreams } from '../../support/http/vendors.ts'
+import { getRequestListener, Hono } from '../../support/http/vendors.ts'
 
 export type Write = (text: string) => unknown
 export type Work = (context: LiveRouteContext<unknown>, write: Write) => Promise<unknown>
@@ -56,23 +56,13 @@ function onExpressWith(name: string, ...outer: express.RequestHandler[]): WayToS
   }
 }
 
-type Helper = (
-  context: HonoCtx,
-  write: (stream: { write: Write }) => Promise<unknown>,
-  onError?: () => void,
-) => Response
-
-function onHonoWith(helper: string, onError?: () => void): WayToStream {
+function onHonoWith(helper: 'stream' | 'streamText' | 'streamSSE', onError?: () => void): WayToStream {
   return {
-    name: `${helper} of Hono${onError ? ' with onError' : ''}`,
+    name: `${helper} on Hono${onError ? ' with onError' : ''}`,
     serve(once, options, work) {
       const app = new Hono().onError((_error, c) => c.json({}, 500))
       app.post('/answers', onHono.idempotency(once, guarded(options)), (c) =>
-        (honoStreams[helper] as Helper)(
-          c,
-          (stream) => work(onHono.onceOf(once, c), (text) => stream.write(text)),
-          onError,
-        ),
+        onHono[helper](c, (stream) => work(onHono.onceOf(once, c), (text) => stream.write(text)), onError),
       )
       return serving(getRequestListener(app.fetch))
     },

@@ -50,6 +50,9 @@ export interface HonoCtx {
   get res(): Response
   set res(response: Response | undefined)
   json(content: unknown, status?: number): Response
+  header(name: string, value: string): void
+  body(data: ReadableStream): Response
+  newResponse(data: ReadableStream | null, init?: Response): Response
 }
 
 type HonoHandler = (context: HonoCtx, next: () => Promise<void>) => Promise<Response | undefined> | Response
@@ -66,7 +69,9 @@ export interface HonoApp {
   request(url: string, init: RequestInit): Promise<Response>
 }
 
-export const honoStreams = (await load('hono/streaming')) as Readonly<Record<string, unknown>>
+type HonoStream = (context: HonoCtx, write: (stream: { write(text: string): unknown }) => unknown) => Response
+
+export const honoStreams = (await load('hono/streaming')) as Record<'stream' | 'streamText' | 'streamSSE', HonoStream>
 
 export const Hono: new () => HonoApp = ((await load('hono')) as { readonly Hono: new () => HonoApp }).Hono
 

@@ -4,7 +4,6 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import express from 'express'
 import { Hono } from 'hono'
-import { streamText } from 'hono/streaming'
 import type pg from 'pg'
 import { expect, test, vi } from 'vitest'
 import * as onExpress from '../../../src/adapters/frameworks/express/index.ts'
@@ -119,7 +118,7 @@ const STREAMED = { scope: () => 'shop', mode: 'run' } as const
 const ROUTES: Record<string, Parameters<typeof routed>[0]> = {
   Hono: (once, url) =>
     new Hono().post('/', onHono.idempotency(once, STREAMED), (c) =>
-      streamText(c, (stream) => answerAndSell(onHono.onceOf(once, c).op, url, (letter) => stream.write(letter))),
+      onHono.streamText(c, (stream) => answerAndSell(onHono.onceOf(once, c).op, url, (letter) => stream.write(letter))),
     ),
   Express: (once, url) =>
     express().post('/', express.json(), onExpress.idempotency(once, STREAMED), async (req, res) => {

@@ -1,11 +1,13 @@
 import { createOperation, indexedDbStorage, pendingOperations } from 'effectively-once/client'
 
 const element = (id) => document.getElementById(id)
+const OWNER = 'customer-1'
 const REFUSALS = {
   NO_CREDITS: 'You have no credits left.',
   CANCELLED: 'Stopped. You have your credit back.',
   NO_ANSWER: 'No provider could answer. You have your credit back.',
 }
+let asked
 
 // #region follow
 function onOutput(values) {
@@ -13,7 +15,12 @@ function onOutput(values) {
   const { model, tokensMax } = values.findLast(({ model }) => model) ?? {}
   if (model) show(`The ${model} provider answers…`, texts.join(''), texts.length / tokensMax)
 }
-const options = { storage: indexedDbStorage(), owner: 'customer-1', onOutput }
+// The client forgets a request after its answer, so the tab keeps that answer for a reload.
+async function onAnswer({ state, response }) {
+  const body = await response.json().catch(() => ({}))
+  sessionStorage.setItem(OWNER, JSON.stringify({ prompt: asked, state, body }))
+}
+const options = { storage: indexedDbStorage(), owner: OWNER, onOutput, onAnswer }
 
 element('form').onsubmit = (event) => {
   event.preventDefault()
@@ -24,16 +31,19 @@ element('form').onsubmit = (event) => {
 const { operations } = await pendingOperations(options)
 for (const send of operations) await follow(send)
 // #endregion
+if (operations.length === 0) showAnswer()
 setBusy(false)
 await showCredits()
 
 async function follow(send) {
-  element('prompt').value = send.label
+  asked = send.label
+  element('prompt').value = asked
+  sessionStorage.removeItem(OWNER)
   element('stop').onclick = () => stop(send.key)
   setBusy(true)
   show('Waiting…')
   try {
-    await showResult(await send())
+    showResult(await send())
   } finally {
     setBusy(false)
   }
@@ -49,10 +59,17 @@ async function stop(key) {
   }
 }
 
-async function showResult({ state, reason, response }) {
+function showResult({ state, reason }) {
   if (reason === 'held' || reason === 'gone') return show('Another tab has this answer.')
-  if (response === undefined) return show('No answer yet. Reload the page to look again.')
-  const body = await response.json()
+  if (state === 'completed' || state === 'refused') return showAnswer()
+  show('No answer yet. Reload the page to look again.')
+}
+
+function showAnswer() {
+  const kept = sessionStorage.getItem(OWNER)
+  if (kept === null) return
+  const { prompt, state, body } = JSON.parse(kept)
+  if (asked === undefined) element('prompt').value = prompt
   if (state === 'completed') show('Done, for one credit.', body, 1)
   else show(REFUSALS[body.code] ?? 'The question was refused, and costs nothing.')
 }
@@ -66,6 +83,8 @@ function show(status, text = '', progress = 0) {
 }
 
 function setBusy(isBusy) {
+  // A disabled button would lose the focus to the body.
+  if (document.activeElement === element(isBusy ? 'ask' : 'stop')) element('prompt').focus()
   element('ask').disabled = isBusy
   element('stop').disabled = !isBusy
 }
