@@ -17,9 +17,9 @@ import {
   sharedHeaders,
   type WholeResponse,
 } from '../response/response.ts'
-import { consumeBody, readClonedBody, withBody } from './body.ts'
+import { cancelLater, consumeBody, readClonedBody, withBody } from './body.ts'
 import { type Captured, captureResponse } from './capture-response.ts'
-import { LiveResponse } from './live-response.ts'
+import { LiveResponse, readUnsent } from './live-response.ts'
 
 export interface FetchExchange<Req> {
   /** The framework's request, for hooks. */
@@ -45,6 +45,8 @@ export interface HandlerRequest {
    * much as a look-up, and a replay needs none.
    */
   readonly request: () => Request
+  /** Takes a body that will not be sent. A step that writes to it still stores its bytes, or a retry's body would lack them. */
+  readonly discard: (body: ReadableStream<Uint8Array>) => void
 }
 
 /**
@@ -94,7 +96,11 @@ export function guardFetch<Tx, Req>(
       const bytes = read
       const request = () => (bytes === undefined ? raw : (facts.copy = withBody(raw, bytes)))
       guard.handlerStarts(facts)
-      running = start(context, { bytes, request }).then((response) => {
+      const discard = (body: ReadableStream<Uint8Array>): void => {
+        if (facts.stream === undefined) cancelLater(body)
+        else readUnsent(body, facts.stream, answering)
+      }
+      running = start(context, { bytes, request, discard }).then((response) => {
         if (response === undefined) {
           guard.policy.warnings.returnedNothing(facts, 'Return a Response')
           throw inOwnWords(new TypeError('The guarded handler returned no Response: it must return a Response'))
@@ -112,7 +118,7 @@ export function guardFetch<Tx, Req>(
     produced: () => captured?.produced,
     uncaught: () => exchange.uncaught?.(),
   }
-  const answering = guard.handle(facts).then((answer) => {
+  const answering: Promise<Response | undefined> = guard.handle(facts).then((answer) => {
     if (answer.kind !== 'handler') live?.drop()
     switch (answer.kind) {
       case 'unguarded':

@@ -83,3 +83,11 @@ export class LiveResponse implements StreamHost {
     return new Response(body, { status, statusText, headers: [...headers] })
   }
 }
+
+/** Reads `source` until the request has its answer. `body` gets no head, so it sends nothing. */
+export function readUnsent(source: ReadableStream<Uint8Array>, body: StreamedBody, answer: Promise<unknown>): void {
+  const over = new AbortController()
+  const sink = new WritableStream<Uint8Array>({ write: (bytes) => body.write(Buffer.from(bytes)) })
+  source.pipeTo(sink, { signal: over.signal }).catch(() => {})
+  answer.finally(() => over.abort()).catch(() => {})
+}

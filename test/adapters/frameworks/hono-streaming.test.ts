@@ -136,7 +136,9 @@ test('a step in the callback of a refused helper leaves no hole in the body afte
   let helper = honoStreams.streamText
   const { post } = await open({ mode: 'run' }, (c, once) =>
     helper(c, (writer) => {
-      const call = async () => void (await writer.write('whole'))
+      const call = async () => {
+        for (const letter of 'whole') await writer.write(letter)
+      }
       return onceOf(once, c).op.effect('model', { request: {}, delivery: 'at-least-once', call })
     }),
   )

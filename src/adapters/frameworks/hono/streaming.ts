@@ -56,14 +56,18 @@ const HIDES_ERRORS =
   "Import stream, streamText or streamSSE from 'effectively-once/hono', or return new Response(stream)"
 
 /** Runs the handler. Hono's helpers show only as a call of `c.newResponse` with a stream and nothing else. */
-export async function refusingHonoStreams(context: object, next: () => Promise<void>): Promise<void> {
+export async function refusingHonoStreams(
+  context: object,
+  next: () => Promise<void>,
+  discard: (body: ReadableStream) => void,
+): Promise<void> {
   const own = Reflect.get(context, 'newResponse') as (...given: unknown[]) => unknown
   let isRunning = true
   const value: typeof own = (...given) => {
     const [body] = given
     if (!isRunning || given.length !== 1 || !(body instanceof ReadableStream)) return own(...given)
-    // The helper has started its callback, whose writes would wait for a reader forever.
-    body.cancel().catch(() => {})
+    // The helper has started its callback, which may be inside a step.
+    discard(body)
     throw inOwnWords(new TypeError(HIDES_ERRORS))
   }
   Reflect.defineProperty(context, 'newResponse', { value, configurable: true, writable: true })
