@@ -58,7 +58,8 @@ const bug = (): never => {
 
 const BREAKS: Record<string, StreamCallback> = {
   'a synchronous error': bug,
-  'a rejection without a reason': () => Promise.reject(),
+  // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- Hono's helpers take this for a success.
+  'a rejection without a reason': () => Promise.reject(undefined),
   'an error after close': async (writer) => {
     await writer.write('half')
     await writer.close()

@@ -56,13 +56,13 @@ function onExpressWith(name: string, ...outer: express.RequestHandler[]): WayToS
   }
 }
 
-function onHonoWith(helper: 'stream' | 'streamText' | 'streamSSE', onError?: () => void): WayToStream {
+function onHonoWith(helper: typeof onHono.stream, onError?: () => void): WayToStream {
   return {
-    name: `${helper} on Hono${onError ? ' with onError' : ''}`,
+    name: `${helper.name} on Hono${onError ? ' with onError' : ''}`,
     serve(once, options, work) {
       const app = new Hono().onError((_error, c) => c.json({}, 500))
       app.post('/answers', onHono.idempotency(once, guarded(options)), (c) =>
-        onHono[helper](c, (stream) => work(onHono.onceOf(once, c), (text) => stream.write(text)), onError),
+        helper(c, (stream) => work(onHono.onceOf(once, c), (text) => stream.write(text)), onError),
       )
       return serving(getRequestListener(app.fetch))
     },
@@ -115,9 +115,9 @@ export const WAYS_TO_STREAM: readonly WayToStream[] = [
       return await listen(app.server)
     },
   },
-  onHonoWith('stream'),
-  onHonoWith('streamText'),
-  onHonoWith('streamSSE'),
-  onHonoWith('streamText', () => {}),
+  onHonoWith(onHono.stream),
+  onHonoWith(onHono.streamText),
+  onHonoWith(onHono.streamSSE),
+  onHonoWith(onHono.streamText, () => {}),
   ...ADAPTERS.map(piped),
 ]

@@ -82,8 +82,8 @@ export class StreamWriter {
   writeSSE(message: SSEMessage): Promise<void> {
     return this.#beforeEnd(async () => {
       const { event, data, id, retry } = message
-      // Text is written at once, to keep its place among writes that are not awaited. Hono's JSX may render to a promise.
-      const text = typeof data === 'string' ? data : await (await data).toString()
+      // Text is written at once, to keep its place among writes that are not awaited.
+      const text = typeof data === 'string' ? data : await textOf(await data)
       const lines = `data: ${text.replace(LINE_BREAK, '\ndata: ')}\n`
       await this.write(`${field('event', event || undefined)}${lines}${field('id', id)}${field('retry', retry)}\n`)
     })
@@ -131,6 +131,9 @@ export class StreamWriter {
     return done
   }
 }
+
+/** Hono's JSX may render to a promise. */
+const textOf = (data: { toString(): string | Promise<string> }): string | Promise<string> => data.toString()
 
 function field(name: string, value: string | number | undefined): string {
   if (value === undefined) return ''
