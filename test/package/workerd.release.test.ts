@@ -1,7 +1,7 @@
-/** examples/hosts/cloudflare.ts on workerd, the runtime of Cloudflare Workers. */
+/** examples/hosts/cloudflare.ts and streams of Hono on workerd, the runtime of Cloudflare Workers. */
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { copyFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import pg from 'pg'
@@ -25,12 +25,37 @@ const config :Workerd.Config = (
     (name = "internet", network = (allow = ["127.0.0.1/32"]))],
   sockets = [(name = "http", address = "127.0.0.1:${port}", http = (), service = "shop")]);`
 
-test('a guarded pool commits each order once, and its job runs after the response', { timeout: 600_000 }, async () => {
-  const folder = await withPackage({ workerd: '1.20261217.1', esbuild: '0.28.2', pg: '8.23.1' })
+/** The callback of the first request with the key `breaks` fails after its first bytes. */
+const STREAMS = `
+import { createOnce } from 'effectively-once'
+import { idempotency, onceOf, streamText } from 'effectively-once/hono'
+import { postgres } from 'effectively-once/postgres'
+import { Hono } from 'hono'
+import pg from 'pg'
+
+let hasBroken = false
+export default {
+  fetch(request, env) {
+    const once = createOnce({ store: postgres(new pg.Pool({ connectionString: env.DATABASE_URL })), quiet: true })
+    const app = new Hono().post('/orders', idempotency(once, { scope: () => 'ann', mode: 'run' }), (c) =>
+      streamText(c, async (stream) => {
+        await onceOf(once, c).op.transaction('order', async ({ tx }) => {
+          await stream.write('order ' + (await tx.query('insert into orders default values returning id')).rows[0].id)
+        })
+        if (c.req.header('idempotency-key') === 'breaks' && !hasBroken && (hasBroken = true)) throw new Error('a bug')
+        await stream.write(' is placed')
+      }),
+    )
+    return app.fetch(request)
+  },
+}`
+
+async function onWorkerd(source: string) {
+  const folder = await withPackage({ workerd: '1.20261217.1', esbuild: '0.28.2', pg: '8.23.1', hono: '5.0.9' })
   const [database, port] = await Promise.all([migratedDatabase(), freePort()])
   const pool = new pg.Pool({ connectionString: database.url })
   await pool.query('create table orders (id serial); create table receipts (order_id int)')
-  copyFileSync('examples/hosts/cloudflare.ts', join(folder, 'worker.ts'))
+  writeFileSync(join(folder, 'worker.ts'), source)
   const bundle = ['--bundle', '--format=esm', '--platform=node', '--conditions=workerd', '--external:cloudflare:*']
   await run(
     'node_modules/.bin/esbuild',
@@ -63,12 +88,24 @@ test('a guarded pool commits each order once, and its job runs after the respons
     async () => workerd.exitCode !== null || (await post(key).then(Boolean, () => false)),
   )
   expect(workerd.exitCode, log).toBeNull()
-  expect(await post(key), log).toBe('201 {"id":1}')
+  return { post, key, pool, log: () => log }
+}
+
+test('a guarded pool commits each order once, and its job runs after the response', { timeout: 600_000 }, async () => {
+  const { post, key, pool, log } = await onWorkerd(readFileSync('examples/hosts/cloudflare.ts', 'utf8'))
+  expect(await post(key), log()).toBe('201 {"id":1}')
   const others = await Promise.all([1, 2, 3].map(() => post(randomUUID())))
-  expect(others.sort(), log).toEqual(['201 {"id":2}', '201 {"id":3}', '201 {"id":4}'])
+  expect(others.sort(), log()).toEqual(['201 {"id":2}', '201 {"id":3}', '201 {"id":4}'])
 
   const sessions = 'select from pg_stat_activity where datname = current_database() and pid <> pg_backend_pid()'
   await eventually('all pools have ended', async () => (await pool.query(sessions)).rowCount === 0)
-  expect(log).not.toMatch(/effectively-once:|error|exception/i)
+  expect(log()).not.toMatch(/effectively-once:|error|exception/i)
   expect((await pool.query({ text: 'table receipts order by 1', rowMode: 'array' })).rows.flat()).toEqual([1, 2, 3, 4])
+})
+
+test('a stream of Hono is replayed, and one that broke is continued by its retry', { timeout: 600_000 }, async () => {
+  const { post, key, log } = await onWorkerd(STREAMS)
+  expect(await post(key), log()).toBe('200 order 1 is placed')
+  expect(await post('breaks').catch(() => 'cut'), log()).not.toMatch(/placed/)
+  await expect.poll(() => post('breaks'), { timeout: 60_000 }).toBe('200 order 2 is placed')
 })
