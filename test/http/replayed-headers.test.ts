@@ -1,6 +1,6 @@
 /** A replay has the headers that belong to its body, although middleware has made new ones for its request. */
 import { randomUUID } from 'node:crypto'
-import { gzipSync } from 'node:zlib'
+import { gzipSync, zstdCompressSync } from 'node:zlib'
 import { expect, test } from 'vitest'
 import { idempotency } from '../../src/adapters/frameworks/fetch/index.ts'
 import { createOnce } from '../../src/index.ts'
@@ -51,4 +51,22 @@ test('a replay that is decoded for its caller loses the digest of the encoded by
   const digestFor = async (accepted: string) =>
     (await replayOf(stored, new Uint8Array(gzipSync('tea')), accepted)).get('content-digest')
   expect([await digestFor('gzip'), await digestFor('identity')]).toEqual(['first', null])
+})
+
+test('a stored zstd response reaches a retry that accepts only gzip', async () => {
+  const options = { scope: () => 'shop', operation: 'POST /', writes: 'none' } as const
+  const respond = () => new Response(zstdCompressSync('tea'), { headers: { 'content-encoding': 'zstd' } })
+  const route = idempotency(createOnce({ store: memory() }), options, respond)
+  const key = randomUUID()
+  const post = (accepted: string) =>
+    route(
+      new Request('http://127.0.0.1/', {
+        method: 'POST',
+        headers: { 'idempotency-key': key, 'accept-encoding': accepted },
+      }),
+    )
+  await post('zstd')
+  const [plain, compressed] = [await post('gzip'), await post('gzip, zstd')]
+  expect([await plain.text(), plain.headers.get('content-encoding')]).toEqual(['tea', null])
+  expect(compressed.headers.get('content-encoding')).toBe('zstd')
 })

@@ -5,14 +5,11 @@
  * @module
  */
 
-import zlib from 'node:zlib'
 import { contentEncodings, linesOf, type RequestHeaders } from '../../fingerprint/request.ts'
-import { util } from '../../shared/node-util.ts'
+import { decompress, decompressSync, isKnownCoding, isTooLarge } from '../../shared/content-codings.ts'
 
 /** Each coding may cost the whole limit, and the sender chooses their number. */
 const CODINGS_MAX = 2
-
-type Method = 'unzip' | 'inflateRaw' | 'brotliDecompress'
 
 /** undefined if the body is not compressed, is damaged, has an unknown coding, or inflates to more than `bytesMax`. */
 export function decompressedRequest(
@@ -22,12 +19,7 @@ export function decompressedRequest(
 ): Uint8Array | undefined {
   let content: Uint8Array | undefined
   try {
-    for (const coding of codingsOf(headers)) {
-      const input = content ?? bytes
-      const method = methodOf(coding, input)
-      if (method === undefined) return undefined
-      content = outputOf(method, input, zlib[`${method}Sync`](input, { maxOutputLength: bytesMax, info: true }))
-    }
+    for (const coding of codingsOf(headers)) content = decompressSync(coding, content ?? bytes, bytesMax)
     return content
   } catch {
     return undefined
@@ -46,14 +38,12 @@ export async function decompressedPost(
   let content = bytes
   try {
     for (const coding of codingsOf(headers)) {
-      const method = methodOf(coding, content)
-      if (method === undefined) return bytes
-      const inflate = util.promisify<Uint8Array, zlib.ZlibOptions, unknown>(zlib[method])
-      content = outputOf(method, content, await inflate(content, { maxOutputLength: bytesMax, info: true }))
+      if (!isKnownCoding(coding)) return bytes
+      content = await decompress(coding, content, bytesMax)
     }
     return content
   } catch (error) {
-    return (error as { readonly code?: unknown }).code === 'ERR_BUFFER_TOO_LARGE' ? 'too-large' : 'damaged'
+    return isTooLarge(error) ? 'too-large' : 'damaged'
   }
 }
 
@@ -61,18 +51,4 @@ export async function decompressedPost(
 function codingsOf(headers: RequestHeaders): readonly string[] {
   const codings = contentEncodings(linesOf(headers, ['content-encoding']).get('content-encoding') ?? [])
   return codings.length > CODINGS_MAX ? [] : codings.reverse()
-}
-
-function methodOf(coding: string, [first = 0]: Uint8Array): Method | undefined {
-  // Some clients omit zlib's header, whose first byte ends with 8.
-  if (coding === 'deflate') return first % 16 === 8 ? 'unzip' : 'inflateRaw'
-  if (coding === 'br') return 'brotliDecompress'
-  return coding === 'gzip' || coding === 'x-gzip' ? 'unzip' : undefined
-}
-
-/** Only `unzip` has a checksum. The others ignore bytes after their end, so the beginning of a plain text could pass. */
-function outputOf(method: Method, input: Uint8Array, result: unknown): Uint8Array {
-  const { buffer, engine } = result as { readonly buffer: Uint8Array; readonly engine: zlib.Zlib }
-  if (method !== 'unzip' && engine.bytesWritten < input.byteLength) throw new RangeError('bytes follow the content')
-  return buffer
 }

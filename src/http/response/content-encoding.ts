@@ -7,21 +7,11 @@
  * @module
  */
 
-import { brotliDecompress, gunzip, inflate } from 'node:zlib'
 import { OF_EXACT_BYTES } from '../../domain/operation/response.ts'
 import type { RequestHeaders } from '../../fingerprint/request.ts'
-import { util } from '../../shared/node-util.ts'
+import { decompress } from '../../shared/content-codings.ts'
 import { requestHeader } from '../request/read-header.ts'
 import { headerOf, type WholeResponse } from './response.ts'
-
-type Decode = (bytes: Uint8Array, options: { readonly maxOutputLength: number }) => Promise<Buffer>
-
-const DECODERS: ReadonlyMap<string, Decode> = new Map<string, Decode>([
-  ['gzip', util.promisify(gunzip)],
-  ['x-gzip', util.promisify(gunzip)],
-  ['deflate', util.promisify(inflate)],
-  ['br', util.promisify(brotliDecompress)],
-])
 
 /** Most bytes of a decoded answer. */
 const DECODED_BYTES_MAX = 64 * 1_024 * 1_024
@@ -35,7 +25,7 @@ export async function readableFor(headers: RequestHeaders, response: WholeRespon
   if (accepted === undefined || codings.every((coding) => accepts(accepted, coding))) return response
   let { body } = response
   for (const coding of codings.reverse()) {
-    const decoded = await DECODERS.get(coding)?.(body, { maxOutputLength: DECODED_BYTES_MAX }).catch(() => undefined)
+    const decoded = await decompress(coding, body, DECODED_BYTES_MAX).catch(() => undefined)
     if (decoded === undefined) return response
     body = decoded
   }

@@ -1,5 +1,5 @@
 /** Compressed bodies: their formats, their bound, and the recognition of their repeats. */
-import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from 'node:zlib'
+import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync, zstdCompressSync } from 'node:zlib'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Delivery } from '../../../src/contracts/broker/contract.ts'
 import { type EnvelopeSettings, examine } from '../../../src/domain/inbox/message/envelope.ts'
@@ -29,6 +29,7 @@ test.each<[string, Partial<Delivery>]>([
   ['deflate', { contentEncoding: 'deflate', body: deflateSync(ORDER) }],
   ['deflate without a header', { contentEncoding: 'deflate', body: deflateRawSync(ORDER) }],
   ['br', { contentEncoding: 'BR', body: brotliCompressSync(ORDER) }],
+  ['zstd', { contentEncoding: 'zstd', body: zstdCompressSync(ORDER) }],
   ["Spring's gzip", { contentEncoding: 'gzip:UTF-8', body: GZIP }],
   ["Spring's zip", { contentEncoding: 'zip, UTF-8', body: ZIP }],
   [
@@ -56,7 +57,9 @@ test.each<[string, Uint8Array, RegExp]>([
   ['gzip', GZIP.subarray(0, -4), /gzip body of \d+ bytes is damaged/],
   ['gzip', Buffer.from('no gzip'), /is damaged/],
   ['zip', Buffer.from(ZIP).fill(0x31, 40, 41), /is damaged/],
-  ['zstd', Buffer.from([0x28, 0xb5, 0x2f, 0xfd]), /zstd body of 4 bytes is not supported/],
+  ['zstd', zstdCompressSync(LARGE), /inflates to more than 1000/],
+  ['zstd', zstdCompressSync(ORDER).subarray(0, -1), /is damaged/],
+  ['xz', Buffer.from([0xfd, 0x37, 0x7a, 0x58]), /xz body of 4 bytes is not supported/],
 ])('a %s body that cannot be inflated is undecodable, with the reason (%#)', (contentEncoding, body, reason) => {
   const { message } = envelope({ contentEncoding, body })
   expect(() => message.body).toThrow(reason)

@@ -1,6 +1,6 @@
 /** A guard in front of the parser compares the content of a compressed request. */
 import { randomUUID } from 'node:crypto'
-import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from 'node:zlib'
+import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync, zstdCompressSync } from 'node:zlib'
 import { expect, test } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { createOnce } from '../../../src/index.ts'
@@ -41,6 +41,7 @@ test('a retry in any compression, or in none, is the same request, and another c
     ['deflate', deflateSync(ORDER)],
     ['deflate', deflateRawSync(ORDER)],
     ['BR', brotliCompressSync(ORDER)],
+    ['zstd', zstdCompressSync(ORDER)],
     ['gzip, br', brotliCompressSync(gzipAt(3, ORDER))],
     ['identity', Buffer.from(ORDER)],
   ] as const) {
@@ -62,6 +63,13 @@ test('content above bodyBytesMax is compared by its bytes, as in earlier release
   expect(await send('gzip', gzipAt(1, large), { bodyBytesMax: 100 })).toBe('201')
   expect(await send('gzip', gzipAt(2, large), { bodyBytesMax: 100 })).toBe('422')
   expect(await send('gzip', gzipAt(1, large))).toBe('201 replayed')
+})
+
+test('a zstd request that was compared by its bytes, as in 0.7.0, is still recognised', async () => {
+  const send = shop()
+  const body = zstdCompressSync(ORDER + ' '.repeat(1_000))
+  expect(await send('zstd', body, { bodyBytesMax: 100 })).toBe('201')
+  expect(await send('zstd', body)).toBe('201 replayed')
 })
 
 test.for([
