@@ -7,7 +7,6 @@ const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.D
 const once = createOnce({ store: postgres(pool) })
 await once.migrate()
 
-const DAY = 86_400_000
 type Account = { month: string; customer: number }
 const accountsOf = async (month: string) => [1, 2, 3].map((customer) => ({ month, customer }))
 const render = async ({ customer }: Account) =>
@@ -26,7 +25,7 @@ const monthly = once.define('statements.monthly', {
     const jobs = await op.startChildren('statements', statement, accounts, { mayStay: true })
     const count = async () =>
       (await statement.outcomes(jobs))?.filter(({ state }) => state === 'succeeded').length
-    const sent = await op.waitUntil('done', count, { timeoutMs: 7 * DAY })
+    const sent = await op.waitUntil('done', count, { timeoutMs: { days: 7 } })
     return sent.timedOut ? { isLate: true } : { sent: sent.value }
   },
 })

@@ -21,7 +21,7 @@ const once = createOnce({
 
 const refund = once.define('refund', {
   key: ({ id }: { id: string; cents: number }) => id,
-  retentionMs: 60 * DAY, // without it: 45 days
+  retentionMs: { days: 60 }, // without it: 45 days
   whenExpired: 'keep',
   handler: (_op, { cents }) => console.log('refunded', cents),
 })
@@ -49,7 +49,10 @@ await worker.stop()
 const madeAt = new Date('2020-03-01') // for a key without a time of its own
 const order = { scope: 'shop', key: 'cart-7', madeAt, payload: { cents: 900 } }
 try {
-  await once.transaction(order, () => 'placed', { retentionMs: 60 * DAY, whenExpired: 'refuse' })
+  await once.transaction(order, () => 'placed', {
+    retentionMs: { days: 60 },
+    whenExpired: 'refuse',
+  })
 } catch (error) {
   if (!isOnceError(error, 'KEY_EXPIRED')) throw error
   console.log('too old: check whether the order exists')

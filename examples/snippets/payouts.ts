@@ -111,7 +111,7 @@ const sale = once.define('market.sale', {
     await op.transaction('book', async ({ tx }) => {
       await tx.query('insert into sales values ($1, $2, $3)', [id, charge.id, transfer.id])
     })
-    await op.sleep('returns', 14 * 86_400_000) // until then, a cancel undoes both
+    await op.sleep('returns', { days: 14 }) // until then, a cancel undoes both
   },
 })
 // #endregion

@@ -8,7 +8,7 @@ import type pg from 'pg'
 
 type Order = { buyer: number; item: string }
 
-const WEEK = { timeoutMs: 7 * 86_400_000 }
+const WEEK = { timeoutMs: { weeks: 1 } }
 
 export const hooks = standardWebhooks({ secrets: `whsec_${btoa('the secret of this example')}` })
 export const tables = `create table stock (item text primary key, count int); insert into stock values ('lamp', 1);

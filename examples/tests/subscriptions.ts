@@ -64,7 +64,7 @@ export function openService(pool: pg.Pool, providerUrl: string, sendMail: (invoi
       const triesAgain = !charge && days > 0
       if (triesAgain) await op.transaction('remind', () => reminder.add({ invoice, days }))
 
-      const timeoutMs = triesAgain ? days * DAY : 0
+      const timeoutMs = triesAgain ? { days } : 0
       const paid = await op.waitFor<{ id: string }>('paid', { timeoutMs, keepOpen: triesAgain })
       const byHand = paid.timedOut ? undefined : paid.value
       const payment = charge ?? byHand

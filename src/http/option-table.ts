@@ -10,7 +10,16 @@ import { HORIZON, WHEN_EXPIRED } from '../domain/retention/late-repeat-options.t
 import { WARN_AFTER_MS } from '../domain/transaction/slow-work-watchdog.ts'
 import { IGNORE_MEMBERS } from '../fingerprint/members/ignore-members-option.ts'
 import { inOwnWords } from '../shared/error-name.ts'
-import { AS_GIVEN, boolean, choice, integer, OptionTable, type Rule, type Settings } from '../shared/option-table.ts'
+import {
+  AS_GIVEN,
+  boolean,
+  choice,
+  duration,
+  integer,
+  OptionTable,
+  type Rule,
+  type Settings,
+} from '../shared/option-table.ts'
 import { describe, refuseUnknownOptions, shown } from '../shared/options.ts'
 import type { KeyFrom, RouteOptions } from './options.ts'
 import { PROBLEM_TYPE_BASE } from './response/problem.ts'
@@ -77,8 +86,8 @@ export const ROUTE_OPTIONS: OptionTable<RouteOptions<unknown>, Unset> = /* @__PU
   responseBytesMax: integer(0, 16_777_216, 262_144),
   unstorable: choice(['refuse', 'pass'], 'refuse'),
   keepResponse: boolean(true),
-  responseRetentionMs: ({ retentionMs }) => integer(1, retentionMs, Math.min(24 * 3_600_000, retentionMs)),
-  retentionMs: integer(1_000, RETENTION_MAX_MS, RETENTION_DEFAULT_MS),
+  responseRetentionMs: ({ retentionMs }) => duration(1, retentionMs, Math.min(24 * 3_600_000, retentionMs)),
+  retentionMs: duration(1_000, RETENTION_MAX_MS, RETENTION_DEFAULT_MS),
   reference: SYNCHRONOUS_HOOK,
   reconstruct: HOOK,
   encryption: AS_GIVEN,

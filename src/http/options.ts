@@ -10,6 +10,7 @@ import type { ScopeInput } from '../domain/operation/identity.ts'
 import type { SerializeBy } from '../domain/operation/serialize-by.ts'
 import type { LateRepeatOptions } from '../domain/retention/late-repeat-options.ts'
 import type { EncryptionKeys } from '../encryption/key-ring.ts'
+import type { Duration } from '../shared/time-values.ts'
 import type { WholeResponse } from './response/response.ts'
 
 /**
@@ -380,9 +381,9 @@ export interface RouteOptions<Req> extends LateRepeatOptions {
   /** Whether to store responses. With `false` only their status and reference are stored. Default true. */
   readonly keepResponse?: boolean | undefined
   /** How long a response is stored, milliseconds. Default 24 hours, or the stated horizon if that is longer; 1 to `retentionMs`. */
-  readonly responseRetentionMs?: number | undefined
+  readonly responseRetentionMs?: number | Duration | undefined
   /** How long the key stays in use, milliseconds. Default 30 days; 1_000 to 10 years. */
-  readonly retentionMs?: number | undefined
+  readonly retentionMs?: number | Duration | undefined
   /**
    * Returns a short text that identifies the result, at most 2_048 characters. Retries get it when the response is not
    * stored any more. Default: the `Location` header. A name that the handler gives to `resource` takes precedence.

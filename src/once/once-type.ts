@@ -52,7 +52,7 @@ type EarlierPayload<Schema, Payload> = Schema extends undefined ? Payload : neve
  * - Messages: `listen`, `relay`, `consumer`, `wake`.
  * - Setup and operations: `migrate`, `check`, `health`, `close`, `subscribe`, `admin`.
  */
-export interface LiveOnce<Tx> {
+export interface LiveOnce<Tx> extends AsyncDisposable {
   /** Functions for operators: list and repair stuck work, and delete expired data. */
   readonly admin: LiveAdmin
   /**

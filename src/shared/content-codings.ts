@@ -31,7 +31,7 @@ export function decompressSync(coding: string, bytes: Uint8Array, bytesMax: numb
 /** As `decompressSync`, outside the event loop. */
 export async function decompress(coding: string, bytes: Uint8Array, bytesMax: number): Promise<Uint8Array> {
   const method = methodOf(coding, bytes)
-  const inflate = util.promisify<Uint8Array, zlib.ZlibOptions, unknown>(zlib[method])
+  const inflate = util.promisify<Uint8Array, zlib.ZlibOptions, unknown>(zlib[method] as typeof zlib.unzip)
   return contentOf(method, bytes, await inflate(bytes, { maxOutputLength: bytesMax, info: true }))
 }
 

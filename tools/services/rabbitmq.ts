@@ -14,6 +14,7 @@ import { chmod, chown, mkdir, mkdtemp, open, readdir, readFile, rm, symlink, wri
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { promisify } from 'node:util'
+import { STOPS_AT_DISPOSAL } from '../../src/shared/disposal.ts'
 import { refuseUnknownOptions } from '../../src/shared/options.ts'
 import { bounded, pause } from '../../src/shared/waiting.ts'
 import { freePort } from './postgres.ts'
@@ -45,7 +46,7 @@ export interface RabbitServiceOptions {
 }
 
 /** A running private RabbitMQ server. */
-export interface RabbitService {
+export interface RabbitService extends AsyncDisposable {
   /** AMQP URL of the default virtual host, with the user guest. */
   readonly url: string
   readonly port: number
@@ -158,6 +159,7 @@ export async function startNode(
   }
   return {
     url: `amqp://guest:guest@127.0.0.1:${port}`,
+    ...STOPS_AT_DISPOSAL,
     port,
     folder,
     urlOf,

@@ -45,7 +45,7 @@ export async function openShop(settings: Settings) {
         if (status === 'canceled') return null
         if (status === 'succeeded') return await op.effect('refund', payments.refund(id, amount))
         // A payment that is `processing` can be neither cancelled nor refunded.
-        await op.sleep(`rest-${look}`, Math.min(2 ** look * 1000, 360 * MINUTE_MS))
+        await op.sleep(`rest-${look}`, { seconds: Math.min(2 ** look, 6 * 3600) })
       }
     },
   })

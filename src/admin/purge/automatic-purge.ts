@@ -14,7 +14,7 @@ import { progressOf } from '../../domain/progress/stream-identity.ts'
 import { commandOf } from '../../shared/cli-command.ts'
 import { causeOf } from '../../shared/error-text.ts'
 import { isOnceError } from '../../shared/errors.ts'
-import type { AutoPurgeOptions } from './auto-options.ts'
+import type { AutoPurgeSettings } from './auto-options.ts'
 import { removeDue } from './purge.ts'
 
 const EVERY_MS = 300_000
@@ -26,7 +26,7 @@ const REFUSED_REST_MS = 3_600_000
 const FAILURES_TO_WARN = 3
 
 /** The state of one timer. */
-export interface Rounds extends AutoPurgeOptions {
+export interface Rounds extends AutoPurgeSettings {
   readonly signal: AbortSignal
   /** In a row. */
   failures: number

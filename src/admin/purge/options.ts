@@ -4,7 +4,8 @@
  * @module
  */
 
-import { integer, OptionTable, type Settings, SIGNAL } from '../../shared/option-table.ts'
+import { duration, integer, OptionTable, type Settings, SIGNAL } from '../../shared/option-table.ts'
+import type { Duration } from '../../shared/time-values.ts'
 import { HISTORY_MS_MAX } from './auto-options.ts'
 
 export interface PurgeOptions {
@@ -18,12 +19,12 @@ export interface PurgeOptions {
    * Also delete published messages from the history if they are older than this, milliseconds. Default: keep them. 0 to
    * 10 years.
    */
-  readonly historyMs?: number | undefined
+  readonly historyMs?: number | Duration | undefined
   /** Stops the purge. The report counts the rows deleted until then. */
   readonly signal?: AbortSignal | undefined
 }
 
-const HISTORY = /* @__PURE__ */ integer(0, HISTORY_MS_MAX, undefined)
+const HISTORY = /* @__PURE__ */ duration(0, HISTORY_MS_MAX, undefined)
 
 export const PURGE_OPTIONS: OptionTable<PurgeOptions, 'historyMs' | 'signal'> = /* @__PURE__ */ new OptionTable(() => ({
   batchRows: integer(1, 4_000, 1_000),

@@ -5,6 +5,7 @@
  */
 
 import { detached } from '../../shared/detach-async-context.ts'
+import { STOPS_AT_DISPOSAL } from '../../shared/disposal.ts'
 import { refuseBound } from '../../shared/drain-and-stop-options.ts'
 import { nameOfError } from '../../shared/error-name.ts'
 import { processWide } from '../../shared/process-wide.ts'
@@ -16,7 +17,7 @@ import type { Engine } from '../operation/engine.ts'
 import { type DefinedSchedule, schedulesOf } from '../schedule/defined-schedule.ts'
 
 /** The result of `once.work`. `stop` also stops the schedules that it has started. */
-export type Working = Pick<Worker, 'drain' | 'stop' | 'health'>
+export type Working = Pick<Worker, 'drain' | 'stop' | 'health'> & AsyncDisposable
 
 /** While `explore` decides when jobs run, `once.work` starts nothing and returns this. */
 export const standIn: { working: Working | undefined } = /* @__PURE__ */ processWide('work', () => ({
@@ -142,7 +143,7 @@ async function start<Tx>(engine: Engine<Tx>, settings: WorkerSettings): Promise<
     await stop()
     throw error
   }
-  return { drain: (bound) => worker.drain(bound), stop, health: () => worker.health() }
+  return { drain: (bound) => worker.drain(bound), stop, health: () => worker.health(), ...STOPS_AT_DISPOSAL }
 }
 
 async function stopSchedule(one: DefinedSchedule): Promise<void> {

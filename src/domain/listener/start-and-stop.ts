@@ -8,6 +8,7 @@
  */
 
 import { detached } from '../../shared/detach-async-context.ts'
+import { STOPS_AT_DISPOSAL, type WithoutDisposal } from '../../shared/disposal.ts'
 import { refuseBound, waitOptions } from '../../shared/drain-and-stop-options.ts'
 import { after } from '../../shared/fake-timer-safe-waits.ts'
 import { integerOption, shown } from '../../shared/options.ts'
@@ -53,10 +54,10 @@ export async function listen<Tx>(
   }
   const { start, stop } = engine.registry.follow(part, running.facts)
   await start()
-  return { drain: part.drain, stop, health: () => running.health() }
+  return { drain: part.drain, stop, health: () => running.health(), ...STOPS_AT_DISPOSAL }
 }
 
-class RunningListeners<Tx> implements Listeners {
+class RunningListeners<Tx> implements WithoutDisposal<Listeners> {
   readonly facts: PartFacts
   readonly relay: RunningRelay
   readonly #engine: Engine<Tx>

@@ -11,6 +11,7 @@ import type { Attempt, CommitVerdict } from '../../contracts/store/operation/ope
 import type { LibraryTransaction } from '../../contracts/store/transaction/orm-transaction-types.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { choiceOption, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
+import { type Duration, millisecondsOf } from '../../shared/time-values.ts'
 import { type Outbox, OutboxBuffer } from '../outbox/buffer.ts'
 import type { Message } from '../outbox/message.ts'
 import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../retention/bounds.ts'
@@ -67,7 +68,7 @@ export interface InTransaction {
 
 export interface SucceedOptions {
   /** How long the outcome is kept and the key stays in use, milliseconds. Default 30 days. */
-  readonly retentionMs?: number | undefined
+  readonly retentionMs?: number | Duration | undefined
   /**
    * For a key that is older than `retentionMs`. `report` (default): warn. `refuse`: throw KEY_EXPIRED, so that you roll back.
    * `ignore`: store the outcome.
@@ -120,11 +121,15 @@ export function inTransaction<Tx>(engine: Engine<Tx>, given: Tx | LibraryTransac
     },
     async succeed<T>(claim: Claim, value: StorableValue<T>, options: SucceedOptions = {}) {
       refuseUnknownOptions('succeed', options, ['retentionMs', 'whenExpired'])
-      const retentionMs = integerOption('retentionMs', engine.horizons.grown(options).retentionMs, {
-        min: 1,
-        max: RETENTION_MAX_MS,
-        default: RETENTION_DEFAULT_MS,
-      })
+      const retentionMs = integerOption(
+        'retentionMs',
+        millisecondsOf('retentionMs', engine.horizons.grown(options).retentionMs),
+        {
+          min: 1,
+          max: RETENTION_MAX_MS,
+          default: RETENTION_DEFAULT_MS,
+        },
+      )
       const whenExpired = choiceOption('whenExpired', options.whenExpired, ['report', 'refuse', 'ignore'], 'report')
       checkClaim('succeed', claim)
       engine.horizons.stateCall('once.in', { retentionMs })

@@ -23,6 +23,7 @@ import {
 import { randomUUID } from '../../shared/crypto.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
+import { type DateLike, epochMsOf } from '../../shared/time-values.ts'
 import { likelyKeyTimeMs } from '../retention/key-age.ts'
 import { identify, type ScopeInput } from './identity.ts'
 import { isFinished } from './is-finished.ts'
@@ -36,7 +37,7 @@ interface Intent {
   /** Names the intent: the caller creates it once and sends it with every retry. 1 to 255 bytes. */
   readonly key: string
   /** When the key was made, for `whenExpired`. Default: the time in a key that is a UUIDv7 or a ULID. */
-  readonly madeAt?: Date | undefined
+  readonly madeAt?: DateLike | undefined
   /**
    * Only for Cosmos DB and other partitioned stores, which need it: the partition that the work writes to. Every retry must
    * name the same, because the key in another partition is another operation.
@@ -105,7 +106,7 @@ export function newAttempt(operation: Operation): Attempt {
 }
 
 function madeOf({ key, madeAt }: Operation): Attempt['made'] {
-  const atMs = madeAt === undefined ? likelyKeyTimeMs(key) : Number(madeAt?.getTime?.())
+  const atMs = madeAt === undefined ? likelyKeyTimeMs(key) : epochMsOf(madeAt)
   if (Number.isNaN(atMs)) throw new TypeError('madeAt takes a valid Date')
   return atMs === undefined ? undefined : { atMs, key }
 }

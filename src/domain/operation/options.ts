@@ -5,7 +5,17 @@
  */
 
 import type { Isolation } from '../../contracts/store/operation/operation-store.ts'
-import { AS_GIVEN, boolean, choice, integer, OptionTable, type Rule, SIGNAL } from '../../shared/option-table.ts'
+import {
+  AS_GIVEN,
+  boolean,
+  choice,
+  duration,
+  integer,
+  OptionTable,
+  type Rule,
+  SIGNAL,
+} from '../../shared/option-table.ts'
+import type { Duration } from '../../shared/time-values.ts'
 import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../retention/bounds.ts'
 import { HORIZON, type LateRepeatOptions, WHEN_EXPIRED } from '../retention/late-repeat-options.ts'
 import type { SerializeBy } from './serialize-by.ts'
@@ -44,7 +54,7 @@ export interface TransactionOptions extends LateRepeatOptions {
    */
   readonly attemptsMax?: number | undefined
   /** How long the outcome is kept and the key stays in use, milliseconds. Default 30 days; 1 to 10 years. */
-  readonly retentionMs?: number | undefined
+  readonly retentionMs?: number | Duration | undefined
   /** Aborts the waiting for another process. It does not abort running work. */
   readonly signal?: AbortSignal | undefined
 }
@@ -67,7 +77,7 @@ export const TRANSACTION_OPTIONS: OptionTable<TransactionOptions, Unset> = /* @_
 
 export interface StatementOptions extends LateRepeatOptions {
   /** How long the outcome is kept and the key stays in use, milliseconds. Default 30 days; 1 to 10 years. */
-  readonly retentionMs?: number | undefined
+  readonly retentionMs?: number | Duration | undefined
   /** Attempts after deadlocks and lost connections. Default 3; 1 to 10. */
   readonly attemptsMax?: number | undefined
 }
@@ -83,4 +93,4 @@ export const ISOLATION: Rule<Isolation | undefined> = /* @__PURE__ */ choice(
   ['read committed', 'repeatable read', 'serializable'],
   undefined,
 )
-export const RETENTION: Rule<number> = /* @__PURE__ */ integer(1, RETENTION_MAX_MS, RETENTION_DEFAULT_MS)
+export const RETENTION: Rule<number> = /* @__PURE__ */ duration(1, RETENTION_MAX_MS, RETENTION_DEFAULT_MS)

@@ -7,7 +7,8 @@
 
 import type { Attempt } from '../../contracts/store/operation/operation-store.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
-import { boolean, integer, OptionTable } from '../../shared/option-table.ts'
+import { boolean, duration, OptionTable } from '../../shared/option-table.ts'
+import type { Duration } from '../../shared/time-values.ts'
 import { identify, type ScopeInput, scopeParts } from '../operation/identity.ts'
 import { RETENTION_MAX_MS } from '../retention/bounds.ts'
 
@@ -22,7 +23,7 @@ export interface OwnRefundOptions {
    */
   readonly perTenant?: boolean | undefined
   /** How long a payment is known to be refunded, milliseconds. Default 365 days; 1 to 10 years. */
-  readonly retentionMs?: number | undefined
+  readonly retentionMs?: number | Duration | undefined
 }
 
 /** Options of `once.define` that a refund kind does not take. */
@@ -46,7 +47,7 @@ interface Naming {
 
 export const REFUND_OPTIONS: OptionTable<OwnRefundOptions> = /* @__PURE__ */ new OptionTable(() => ({
   perTenant: boolean(false),
-  retentionMs: integer(1, RETENTION_MAX_MS, 365 * 86_400_000),
+  retentionMs: duration(1, RETENTION_MAX_MS, 365 * 86_400_000),
 }))
 
 /** The options of `once.define` for a refund kind. A refused refund is still owed, so it parks its job. @throws {TypeError} */

@@ -60,7 +60,7 @@ interface Times {
 }
 
 interface Given {
-  readonly retentionMs?: number | undefined
+  readonly retentionMs?: unknown
   readonly horizonMs?: number | undefined
 }
 

@@ -5,6 +5,7 @@
  */
 
 import { detached } from '../../shared/detach-async-context.ts'
+import { STOPS_AT_DISPOSAL } from '../../shared/disposal.ts'
 import { Lazy } from '../../shared/lazy.ts'
 import { shown } from '../../shared/options.ts'
 import { processWide } from '../../shared/process-wide.ts'
@@ -69,6 +70,7 @@ export function defineSchedule<Tx, Payload>(
     return use === 'start' && started !== undefined ? started : own.scheduler[use](...given)
   }
   const part: Scheduler = {
+    ...STOPS_AT_DISPOSAL,
     name,
     start: (...given) => byHand('start', given),
     stop: (...given) => byHand('stop', given),
@@ -86,6 +88,7 @@ function createScheduler<Tx, Payload>(
 ): Scheduler {
   const scheduler = new Lazy(async () => new (await loops.get()).TickLoop(engine, name, settings, options))
   const part: Scheduler = {
+    ...STOPS_AT_DISPOSAL,
     name,
     start: (...given) => detached(async () => await (await scheduler.get()).start(...given)),
     stop: async (...given) => await (await scheduler.get()).stop(...given),

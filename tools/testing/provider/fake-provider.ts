@@ -13,6 +13,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo, Socket } from 'node:net'
 import type { ProviderProfile } from '../../../src/domain/provider/index.ts'
 import { randomUUID } from '../../../src/shared/crypto.ts'
+import { STOPS_AT_DISPOSAL } from '../../../src/shared/disposal.ts'
 import { choiceOption, integerOption, refuseUnknownOptions } from '../../../src/shared/options.ts'
 import { type ControlCommand, obey } from './control.ts'
 import type { ProviderFault, SeededFaults } from './fault.ts'
@@ -38,7 +39,7 @@ export interface FakeProviderOptions {
 }
 
 /** A running fake provider. */
-export interface FakeProvider {
+export interface FakeProvider extends AsyncDisposable {
   /** Base URL, without a slash at the end. */
   readonly url: string
   /** Address for {@link remoteProvider} in another process. Contains a random token. */
@@ -166,6 +167,7 @@ export async function fakeProvider(options: FakeProviderOptions = {}): Promise<F
       )
       return provider.state
     },
+    ...STOPS_AT_DISPOSAL,
     async stop() {
       provider.release({})
       const closed = new Promise((resolve) => server.close(resolve))

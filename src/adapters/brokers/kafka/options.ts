@@ -6,6 +6,7 @@
 
 import type { OutgoingMessage } from '../../../contracts/broker/contract.ts'
 import { AS_GIVEN, boolean, integer, OptionTable } from '../../../shared/option-table.ts'
+import { type DateLike, epochMsOf } from '../../../shared/time-values.ts'
 import type { Dialect } from './client.ts'
 
 export interface KafkaBrokerOptions {
@@ -45,7 +46,7 @@ export interface KafkaTopicOptions {
    * The Cosmos DB store keeps no starting point, so `start()` refuses this option there. It cannot tell a forgotten
    * group from a new one either, so each group without offsets warns if Kafka has already deleted records of its topic.
    */
-  readonly startAt?: 'now' | Date | undefined
+  readonly startAt?: 'now' | DateLike | undefined
   /**
    * A record without an id gets its topic, partition, offset and time as one. That recognises a redelivery, but not a message
    * that its producer has sent twice. Default false: such a record is quarantined.
@@ -104,7 +105,8 @@ export const KAFKA_TOPIC_OPTIONS: OptionTable<KafkaTopicOptions, 'topicRetention
 /** Kafka has no offset for a time that is still to come. */
 export function checkedStart(startAt: unknown): SourceSettings['startAt'] {
   if (startAt === undefined || startAt === 'now') return startAt
-  if (startAt instanceof Date && startAt.getTime() >= 0 && startAt.getTime() <= Date.now()) return startAt.getTime()
+  const atMs = epochMsOf(startAt)
+  if (atMs >= 0 && atMs <= Date.now()) return atMs
   throw new TypeError("startAt of kafkaTopic takes 'now', or a Date between 1970 and now")
 }
 

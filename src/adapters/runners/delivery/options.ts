@@ -12,6 +12,7 @@ import { likelyKeyTimeMs } from '../../../domain/retention/key-age.ts'
 import type { LateRepeatOptions } from '../../../domain/retention/late-repeat-options.ts'
 import { checkedPaths } from '../../../fingerprint/members/ignore-members-option.ts'
 import { choiceOption, functionOption, integerOption, refuseUnknownOptions } from '../../../shared/options.ts'
+import type { DateLike } from '../../../shared/time-values.ts'
 import type { Poison } from './permanent-errors.ts'
 
 /** Names the work of a job. */
@@ -38,7 +39,7 @@ export interface IntentOptions<Job> {
    * After `whenExpired: 'keep'` has parked a key, the runner retries for as long as it has the job. pg-boss drops the job after its
    * own retention, and a Graphile Worker job with a `jobKey` uses up its attempts meanwhile. `refuse` calls `onPoison`.
    */
-  readonly timeOf?: ((job: Job) => Date | undefined) | undefined
+  readonly timeOf?: ((job: Job) => DateLike | undefined) | undefined
   /**
    * The job's result after `rejected()` or a declined payment. `complete` (default): the job is completed with the result `{
    * rejected }`. `fail`: the job fails permanently.
@@ -96,7 +97,7 @@ export interface Guarded<Job> {
   readonly scope: (job: Job) => ScopeInput
   readonly key: (job: Job) => string | undefined
   readonly payload: (job: Job) => unknown
-  readonly madeAt: (job: Job, key: string | undefined) => Date | undefined
+  readonly madeAt: (job: Job, key: string | undefined) => DateLike | undefined
   readonly ignoreMembers: readonly string[] | undefined
   readonly whenRejected: 'complete' | 'fail'
   readonly onPoison: OnPoison<Job> | undefined

@@ -10,6 +10,7 @@
 import type { ClaimedWaiting } from '../../../contracts/store/inbox/inbox-store.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { duration } from '../../../shared/format-duration.ts'
+import { type DateLike, epochMsOf } from '../../../shared/time-values.ts'
 import { nowOf } from '../../operation/optional-store-methods.ts'
 import { isPastRetention, plausible, skewMs } from '../../retention/key-age.ts'
 import type { ReceivedMessage } from './message.ts'
@@ -29,7 +30,7 @@ export interface ExpirySettings {
   readonly retentionMs: number
   /** Undefined: only a message whose mark may have been purged is held. */
   readonly whenExpired: 'report' | 'keep' | undefined
-  readonly timeOf: ((message: ReceivedMessage) => Date | undefined) | undefined
+  readonly timeOf: ((message: ReceivedMessage) => DateLike | undefined) | undefined
   readonly nowMs?: (() => number) | undefined
 }
 
@@ -69,6 +70,7 @@ function expiredAt(ageMs: number, settings: ExpirySettings, sentAtMs?: number): 
 /** The user's function reads untrusted bodies, so it may return any value in spite of its type. */
 function checkedTime(given: unknown): number | undefined {
   if (given === undefined) return undefined
-  if (given instanceof Date && !Number.isNaN(given.getTime())) return given.getTime()
+  const ms = epochMsOf(given)
+  if (!Number.isNaN(ms)) return ms
   throw inOwnWords(new TypeError('timeOf must return a valid Date or undefined'))
 }

@@ -6,14 +6,15 @@
 
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { integerOption, refuseUnknownOptions } from '../../../shared/options.ts'
+import { type Duration, millisecondsOf } from '../../../shared/time-values.ts'
 import { currentWork } from '../../transaction/current-work.ts'
 import { type Run, tryStep } from '../output/try-step.ts'
 
 export interface WaitUntilOptions {
   /** The time-out, at most 366 days. A later attempt keeps the first one. */
-  readonly timeoutMs: number
+  readonly timeoutMs: number | Duration
   /** The pause between two looks, milliseconds. Default: a fifth of the time so far, from 250 ms to five minutes. */
-  readonly everyMs?: number | undefined
+  readonly everyMs?: number | Duration | undefined
 }
 
 /** The result of a look that does not end the wait. */
@@ -32,7 +33,11 @@ const awaited = /* @__PURE__ */ new WeakMap<object, string>()
 export function checkLooking({ look, ...options }: Looking): void {
   if (typeof look !== 'function') throw inOwnWords(new TypeError('op.waitUntil takes a name, a function and options'))
   refuseUnknownOptions('op.waitUntil', options, ['timeoutMs', 'everyMs'])
-  integerOption('op.waitUntil everyMs', options.everyMs, { min: 10, max: 86_400_000, default: 10 })
+  integerOption('op.waitUntil everyMs', millisecondsOf('op.waitUntil everyMs', options.everyMs), {
+    min: 10,
+    max: 86_400_000,
+    default: 10,
+  })
 }
 
 export function lookOnce(
@@ -48,7 +53,9 @@ export function lookOnce(
   })
 }
 
-export function pauseMs({ timeoutMs, everyMs }: Looking, leftMs: number): number {
+export function pauseMs(looking: Looking, leftMs: number): number {
+  const timeoutMs = millisecondsOf('op.waitUntil timeoutMs', looking.timeoutMs)
+  const everyMs = millisecondsOf('op.waitUntil everyMs', looking.everyMs)
   const grownMs = Math.min(Math.max(Math.round((timeoutMs - leftMs) * PAUSE.share), PAUSE.minMs), PAUSE.maxMs)
   return Math.min(leftMs, everyMs ?? grownMs)
 }

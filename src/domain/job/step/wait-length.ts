@@ -6,6 +6,7 @@
 
 import type { Wait } from '../../../contracts/store/job/signal.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
+import { type DateLike, type Duration, epochMsOf, millisecondsOf } from '../../../shared/time-values.ts'
 import type { Looking } from './looks.ts'
 
 /** 366 days. The same bound in the past refuses a date that was made from seconds, which would end the wait at once. */
@@ -13,8 +14,8 @@ export const WAIT_MS_MAX = 31_622_400_000
 
 /** The arguments of a wait, unchecked. */
 export interface WaitLength {
-  readonly timeoutMs?: number | undefined
-  readonly until?: Date | undefined
+  readonly timeoutMs?: number | Duration | undefined
+  readonly until?: DateLike | undefined
   readonly keepOpen?: boolean | undefined
   readonly mayStay?: boolean | undefined
   readonly looking?: Looking | undefined
@@ -23,8 +24,8 @@ export interface WaitLength {
 /** Milliseconds from now; 0 if the end has passed. @throws {TypeError} */
 export function msOf(wait: Wait, length: WaitLength, nowMs: number): number {
   const { timeoutMs, until } = length
-  const isDate = timeoutMs === undefined && typeof until?.getTime === 'function'
-  const ms = isDate ? until.getTime() - nowMs : until === undefined ? timeoutMs : undefined
+  const isDate = timeoutMs === undefined && until !== undefined
+  const ms = isDate ? epochMsOf(until) - nowMs : until === undefined ? millisecondsOf('a wait', timeoutMs) : undefined
   if (typeof ms === 'number' && Math.abs(ms) <= WAIT_MS_MAX) return Math.max(0, Math.ceil(ms))
   const ofSleep = 'until' in length ? 'op.sleepUntil needs a Date' : 'op.sleep needs milliseconds'
   const ofTime = wait.looks === true ? 'op.waitUntil needs timeoutMs' : ofSleep

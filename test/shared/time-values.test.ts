@@ -1,0 +1,92 @@
+/** Durations and instants in the options and waits that take them. */
+import { expect, test } from 'vitest'
+import { idempotency } from '../../src/adapters/frameworks/fetch/index.ts'
+import { createOnce, type LiveOp } from '../../src/index.ts'
+import { DAY_MS } from '../../src/shared/time-units.ts'
+import { epochMsOf, millisecondsOf } from '../../src/shared/time-values.ts'
+import { memory } from '../../tools/memory/store/index.ts'
+
+const HOUR_MS = 3_600_000
+const JOB = { scope: 'acme', key: 'trial-7f3a', payload: null } as const
+
+test('a duration is the sum of its units, also as a Temporal.Duration', () => {
+  const given = [{ days: 30 }, { weeks: 1, hours: 1.5 }, Temporal.Duration.from('P1DT0.0016S'), 7, undefined]
+  expect(given.map((one) => millisecondsOf('delayMs', one))).toEqual([
+    30 * DAY_MS,
+    7 * DAY_MS + 1.5 * HOUR_MS,
+    DAY_MS + 2,
+    7,
+    undefined,
+  ])
+})
+
+test.for<object>([
+  {},
+  { day: 1 },
+  { days: 1, hour: 2 },
+  { months: 1 },
+  Temporal.Duration.from('P1Y2D'),
+  { days: '1' },
+  new Date(0),
+  [1],
+])('an object that is no duration of a fixed length is refused (%#)', (given) => {
+  expect(() => millisecondsOf('delayMs', given)).toThrow('delayMs: a duration has numbers of weeks, days')
+})
+
+test('an instant is a Date or has epochMilliseconds, and a day without a zone is none', () => {
+  const instant = Temporal.Instant.fromEpochMilliseconds(5)
+  const given = [
+    new Date(5),
+    instant,
+    instant.toZonedDateTimeISO('Asia/Tokyo'),
+    Temporal.PlainDate.from('2027-01-01'),
+    5,
+  ]
+  expect(given.map(epochMsOf)).toEqual([5, 5, 5, Number.NaN, Number.NaN])
+})
+
+test.for<[string, (op: LiveOp<unknown>, inTwoDays: Temporal.Instant) => Promise<unknown>]>([
+  ['sleep', (op) => op.sleep('rest', { days: 2 })],
+  ['sleepUntil', (op, inTwoDays) => op.sleepUntil('rest', inTwoDays)],
+  ['waitFor', (op) => op.waitFor('paid', { timeoutMs: { hours: 48 } })],
+  ['waitFor until', (op, until) => op.waitFor('paid', { until })],
+  ['waitUntil', (op) => op.waitUntil('paid', () => false, { timeoutMs: { days: 2 }, everyMs: { days: 1 } })],
+])('a job with a delay of one day and a %s of two ends after three', async ([, wait]) => {
+  const store = memory()
+  await using once = createOnce({ store, quiet: true })
+  const end = Temporal.Instant.fromEpochMilliseconds(store.database.now() + 3 * DAY_MS)
+  const kind = once.define('trial', { handler: (op, _payload: null) => wait(op, end).then(() => 'ended') })
+  await kind.start(JOB, { delayMs: { days: 1 } })
+  const worker = await once.work()
+  const states: unknown[] = []
+  for (const hours of [24, 47, 2]) {
+    store.database.advance(hours * HOUR_MS)
+    await worker.drain()
+    states.push((await once.admin.show(JOB))?.state)
+  }
+  expect(states).toEqual(['processing', 'processing', 'succeeded'])
+})
+
+test('a key is free again after a retention that is given as a duration', async () => {
+  const store = memory()
+  const once = createOnce({ store, quiet: true })
+  const retention = { retentionMs: { days: 2 } }
+  const options = {
+    scope: () => 'acme',
+    operation: 'order',
+    writes: 'none',
+    responseRetentionMs: { hours: 36 },
+  } as const
+  const route = idempotency(once, { ...options, ...retention }, () => new Response('made'))
+  const request = { method: 'POST', headers: { 'idempotency-key': 'order-7f3a' } }
+  const replays = async () => [
+    (await once.transaction(JOB, () => 1, retention)).replayed,
+    (await once.run({ ...JOB, key: 'run-81c3' }, () => 1, retention)).replayed,
+    (await route(new Request('http://127.0.0.1/', request))).headers.has('idempotent-replayed'),
+  ]
+  await replays()
+  store.database.advance(35 * HOUR_MS)
+  expect(await replays()).toEqual([true, true, true])
+  store.database.advance(14 * HOUR_MS)
+  expect(await replays()).toEqual([false, false, false])
+})
