@@ -1,4 +1,7 @@
 /** The helpers for streams on Hono, and the refusal of Hono's own. `test/http/stream` has their steps and retries. */
+import { connect, createServer } from 'node:http2'
+import type { AddressInfo } from 'node:net'
+import { text } from 'node:stream/consumers'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import {
   idempotency,
@@ -201,4 +204,31 @@ test('without a guard, a caller that leaves aborts the writer and cancels a pipe
   await (await request()).body?.cancel()
   expect(await aborted.promise).toBe(true)
   await cancelled.promise
+})
+
+test.for([
+  ['stream', stream],
+  ['streamText', streamText],
+  ['streamSSE', streamSSE],
+] as const)('on HTTP/2, %s sends its first bytes while its callback runs', async ([, helper]) => {
+  const hasArrived = Promise.withResolvers<void>()
+  const guard = idempotency(createOnce({ store: memory(), quiet: true }), { scope: () => 'acme', mode: 'run' })
+  const app = new Hono()
+  app.post('/', guard, (c) =>
+    helper(c, async (writer) => {
+      await writer.write('first ')
+      await hasArrived.promise
+      await writer.write('last')
+    }),
+  )
+  const server = createServer(getRequestListener(app.fetch) as never)
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+  const session = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
+  onTestFinished(() => {
+    session.destroy()
+    server.close()
+  })
+  const response = session.request({ ':method': 'POST', 'idempotency-key': 'k' }).end()
+  response.once('readable', () => hasArrived.resolve())
+  expect(await text(response)).toBe('first last')
 })

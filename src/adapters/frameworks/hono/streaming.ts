@@ -10,6 +10,8 @@ import { type OnStreamError, type StreamCallback, StreamWriter } from './stream-
 
 /** The part of Hono's context that the helpers for streams use. */
 export interface StreamContext {
+  /** Hono's server for Node.js has the request of Node.js in `incoming`. */
+  readonly env?: unknown
   header(name: string, value: string): void
   body(data: ReadableStream): Response
 }
@@ -47,8 +49,10 @@ export function streamSSE(context: StreamContext, callback: StreamCallback, onEr
 
 function announce(context: StreamContext, contentType: string): void {
   context.header('content-type', contentType)
-  // Hono's compression and its server for Node.js hold back bytes of a response without this header.
-  context.header('transfer-encoding', 'chunked')
+  // Hono's compression and its server for Node.js hold back bytes of a response without this header. But HTTP/2 forbids it, and Node.js
+  // then throws outside the request.
+  const { incoming } = Object(context.env) as { readonly incoming?: { readonly httpVersionMajor?: number } }
+  if (incoming?.httpVersionMajor !== 2) context.header('transfer-encoding', 'chunked')
 }
 
 const HIDES_ERRORS =
