@@ -73,7 +73,7 @@ export const WITHOUT_DATABASE: Readonly<Record<string, string>> = {
   './fastify': 'onceOf withIdempotency',
   './fastify/plugin': 'idempotencyPlugin',
   './koa': 'onceOf',
-  './hono': 'onceOf',
+  './hono': 'onceOf stream streamSSE streamText',
   './nestjs': 'IdempotencyModule Idempotent OnceContext eventReceiver onceOf withIdempotency',
 }
 

@@ -6,7 +6,6 @@
 
 import { standIn, type Working } from '../../src/domain/lifecycle/work.ts'
 import { exploration } from '../../src/domain/standstill/background-checks-allowed.ts'
-import { STOPS_AT_DISPOSAL } from '../../src/shared/disposal.ts'
 import type { World } from './driver.ts'
 import type { Call } from './network.ts'
 import type { ExploreProvider } from './options.ts'
@@ -22,7 +21,7 @@ interface WorldHost {
 
 /** The application's `once.work()`. Its own worker would run jobs at moments that no schedule names. */
 const NOT_WORKING: Working = {
-  ...STOPS_AT_DISPOSAL,
+  [Symbol.asyncDispose]: async () => {},
   drain: async () => {},
   stop: async () => {},
   health: () => ({ state: 'idle', running: 0, lastAnswerAgeMs: null }),
