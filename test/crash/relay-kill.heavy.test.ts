@@ -149,9 +149,9 @@ async function dieAt(at: StepName, bench: Bench): Promise<void> {
   const world = await openWorld(bench)
   const child = start(world, { KILL_AT: JSON.stringify(at) })
   const [code, signal] = (await once(child, 'close')) as [number | null, string | null]
-  // How often it polls, whether it renews, and how many confirms are settled together, is a matter of time: a run may have
-  // fewer, and is then one without a death.
-  if ((at.nth === 1 && at.step !== 'outbox.renew') || code !== 0) {
+  // How often it polls, whether it renews, and which confirms are settled together or with a read, is a matter of time: a run may
+  // have fewer, and is then one without a death.
+  if ((at.nth === 1 && !['outbox.renew', 'outbox.settle_and_read'].includes(at.step)) || code !== 0) {
     expect(signal, 'the process died in front of it').toBe('SIGKILL')
   }
   await takeOver(world)
