@@ -57,7 +57,7 @@ beforeAll(async () => {
 afterAll(() => rm(root, { recursive: true, force: true }))
 
 test.for(STARTERS)('the test of the starter "%s" passes', async (starter) => {
-  expect((await npm(starter, ['test'])).stdout).toMatch(/pass [1-9]\n. fail 0\n/)
+  expect((await npm(starter, ['test'])).stdout).toMatch(/pass [1-9]\d*\n. fail 0\n/)
 })
 
 if (isRelease) {
