@@ -33,7 +33,7 @@ test.for<object>([
   expect(() => millisecondsOf('delayMs', given)).toThrow('delayMs: a duration has numbers of weeks, days')
 })
 
-test('an instant is a Date or has epochMilliseconds, and a day without a zone is none', () => {
+test('an instant is a Date or has epochMilliseconds, and a day without a zone is not an instant', () => {
   const instant = Temporal.Instant.fromEpochMilliseconds(5)
   const given = [
     new Date(5),

@@ -61,7 +61,7 @@ export function jobEvents(
   return { status: 200, headers: HEADERS, body: NO_BODY, events: streamOf(texts, () => follower.leave()) }
 }
 
-/** Takes the place of a 5xx, after which an EventSource would close for good. */
+/** The status URL sends this in place of a 5xx, because a browser closes an EventSource for good after a 5xx. */
 export function retryEvents({ facts }: ProblemResponse): StatusResponse {
   const headers: HeaderList = [...HEADERS, [REFUSAL, facts.code]]
   return { status: 200, headers, body: NO_BODY, events: streamOf(failureTexts) }
