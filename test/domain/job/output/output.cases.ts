@@ -137,8 +137,9 @@ export function outputCases(open: () => Promise<Place>): void {
     ])
     expect((await own.follow().ended()).events).toEqual(live.events)
     const { id } = live.events[1] as { id: number }
-    const { events } = await own.follow(id).ended()
-    expect(events.filter(({ type }) => type !== 'reset')).toEqual(live.events.slice(2))
+    // A follower that resumes has not read the earlier rows, so it may hold values of a step that begins later.
+    const reset = { type: 'reset', step: 'count', id: (live.events[3] as { id: number }).id - 1 }
+    expect((await own.follow(id).ended()).events).toEqual([live.events[2], reset, ...live.events.slice(3)])
     expect((await own.once.admin.show(JOB))?.steps.map(({ name }) => name)).toEqual(['model', 'count'])
   })
 
@@ -323,6 +324,22 @@ export function outputCases(open: () => Promise<Place>): void {
     const ids = live.events.flatMap((event) => (event.type === 'output' ? event.id : []))
     const resumed = await Promise.all(ids.map((id) => own.follow(id).ended()))
     expect(resumed.map(({ values }) => values)).toEqual(numbers(12).map((at) => numbers(12).slice(at + 1)))
+  })
+
+  test('a merge does not bring back output that was erased after the merge had read it', async () => {
+    const place = await open()
+    const store = place.connect()
+    const merge = store.jobs.mergeOutput.bind(store.jobs)
+    const secrets = numbers(8).map(() => SECRET)
+    const own = new OutputScene({ ...place, connect: () => store }, (op) => inSteps(op, secrets))
+    const merges = vi.spyOn(store.jobs, 'mergeOutput').mockImplementation(async (id, first, row) => {
+      await own.once.admin.erase({ scope: JOB.scope }, ACT)
+      await merge(id, first, row)
+    })
+    await own.attempt()
+    expect(merges.mock.calls[0]?.[2].result).toContain(SECRET)
+    expect(merges.mock.settledResults).toMatchObject([{ type: 'fulfilled' }])
+    expect(await place.cellsWith(SECRET)).toEqual([])
   })
 
   test('a follower that rests while its rows are merged gets each value once', async () => {

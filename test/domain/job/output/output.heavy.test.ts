@@ -3,7 +3,7 @@ import { onMongo, onPostgres } from '../../../support/books/places.ts'
 import { sharedMongo } from '../../../support/mongodb.ts'
 import { codeOf, PREVIOUS } from '../../../support/released-code.ts'
 import { upgradedDatabase } from '../../../support/upgraded-database.ts'
-import { JOB, model, OutputScene, outputCases } from './output.cases.ts'
+import { Follower, JOB, model, OutputScene, outputCases } from './output.cases.ts'
 
 describe.skipIf(sharedMongo === undefined)('on MongoDB', () =>
   outputCases(async () => await (await onMongo(sharedMongo))()),
@@ -31,4 +31,21 @@ test('a process of the last release finishes a job that has output, and the valu
   expect((await old.admin.show(JOB))?.steps.map(({ name }) => name)).toEqual(
     expect.arrayContaining(['before', 'model']),
   )
+})
+
+test('a follower in a process of the last release is told that it lacks merged values, and gets the outcome', async () => {
+  const [release, place] = [await codeOf(PREVIOUS), await (await onPostgres({ open: upgradedDatabase }))()]
+  const scene = new OutputScene(place, async (op) => {
+    for (let at = 0; at < 8; at++) await op.memo(`step-${at}`, () => op.emit(at))
+    return 'whole'
+  })
+  await scene.attempt()
+  expect(await scene.storedRows()).toBe(1)
+  const old = release.createOnce({ store: place.connect(release), quiet: true })
+  const kind = old.define('answer', { handler: (_op, _payload: null) => expect.unreachable() })
+  expect((await new Follower(kind.follow(JOB)).ended()).events).toMatchObject([
+    { type: 'truncated' },
+    { type: 'output', value: 7 },
+    { type: 'end', state: 'succeeded', value: 'whole' },
+  ])
 })
