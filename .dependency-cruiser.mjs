@@ -1,7 +1,7 @@
 /**
  * Layers, lowest first. A module may import from its own layer and from lower ones:
  *
- *   shared <- fingerprint <- encryption <- contracts <- domain <- admin <- once <- http <- adapters <- tools
+ *   shared <- patches <- fingerprint <- encryption <- contracts <- domain <- admin <- once <- http <- adapters <- tools
  *   client         (runs in browsers: imports nothing but itself, and nobody imports it)
  *   console/       (the page: imports only types from the layers, and nobody imports it)
  *
@@ -13,6 +13,7 @@ const SOURCE = '^(src|tools)/'
 
 const layers = [
   ['shared', '^src/shared/'],
+  ['patches', '^src/patches/'],
   ['fingerprint', '^src/fingerprint/'],
   ['encryption', '^src/encryption/'],
   ['contracts', '^src/contracts/'],
@@ -22,6 +23,7 @@ const layers = [
   ['index', '^src/index\\.ts$'],
   ['http', '^src/http/'],
   ['adapters', '^src/adapters/'],
+  ['text', '^tools/text/'],
   ['memory', '^tools/memory/'],
   ['conformance', '^tools/conformance/'],
   ['services', '^tools/services/'],

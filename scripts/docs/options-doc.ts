@@ -24,7 +24,7 @@ import { INBOX_OPTIONS } from '../../src/domain/inbox/hosted/create-inbox.ts'
 import { CONSUMER_OPTIONS } from '../../src/domain/inbox/settings.ts'
 import { KIND_OPTIONS } from '../../src/domain/job/kind.ts'
 import { RUN_OPTIONS, START_OPTIONS, STEP_OPTIONS, STOP_OPTIONS } from '../../src/domain/job/options.ts'
-import { START_MANY_OPTIONS } from '../../src/domain/job/start-many.ts'
+import { START_MANY_OPTIONS } from '../../src/domain/job/start/start-many.ts'
 import { WORKER_OPTIONS } from '../../src/domain/job/worker/options.ts'
 import { TIMED_WORK_OPTIONS } from '../../src/domain/lifecycle/timed-options.ts'
 import { LISTEN_OPTIONS } from '../../src/domain/listener/options.ts'
@@ -92,7 +92,10 @@ const SECTIONS: readonly Section[] = [
   { title: 'once.define', options: ['src/domain/job/kind.ts', 'AllKindOptions', KIND_OPTIONS] },
   { title: 'once.defineRefund', options: ['src/domain/payment/refund-kind.ts', 'OwnRefundOptions', REFUND_OPTIONS] },
   { title: 'add, start and startIn of a kind', options: ['src/domain/job/options.ts', 'StartOptions', START_OPTIONS] },
-  { title: 'startMany of a kind', options: ['src/domain/job/start-many.ts', 'StartManyOptions', START_MANY_OPTIONS] },
+  {
+    title: 'startMany of a kind',
+    options: ['src/domain/job/start/start-many.ts', 'StartManyOptions', START_MANY_OPTIONS],
+  },
   {
     title: 'once.worker',
     options: ['src/domain/job/worker/options.ts', 'WorkerOptions', WORKER_OPTIONS],

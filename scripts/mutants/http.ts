@@ -53,7 +53,7 @@ export const httpMutants: readonly Mutant[] = [
       'continues from the end of a late body',
     ],
   }),
-  ...inFile('src/http/node/deferred-socket-close.ts', {
+  ...inFile('src/patches/http/deferred-socket-close.ts', {
     'connection-cut-before-the-answer-has-left': [
       "connection[CUT] = 'later'",
       'connection[CUT] = undefined',
@@ -187,7 +187,7 @@ export const httpMutants: readonly Mutant[] = [
       'T2: no bit of an encrypted answer can be changed, and none of it can be cut off',
     ],
   }),
-  ...inFile('src/http/node/request-overlay.ts', {
+  ...inFile('src/patches/http/request-overlay.ts', {
     'copy-of-a-body-has-another-length': [
       'chunk === null && size === length ? bytes : undefined',
       'bytes',

@@ -12,7 +12,7 @@ export const joinedMutants: readonly Mutant[] = [
       'a postponed start answers as any other',
     ],
   }),
-  ...inFile('src/domain/job/define-kind.ts', {
+  ...inFile('src/domain/job/define/define-kind.ts', {
     'start-commits-by-itself': [
       'if (!work.open) return startOutside',
       'if (work !== null) return startOutside',

@@ -3,7 +3,7 @@ import { inFile, type Mutant } from './mutant.ts'
 
 const SCHEMA = 'test/domain/job/schema.test.ts'
 
-export const schemaMutants: readonly Mutant[] = inFile('src/domain/job/checked-payload.ts', {
+export const schemaMutants: readonly Mutant[] = inFile('src/domain/job/payload/checked-payload.ts', {
   'default-changes-in-replay': [
     'issues) return withFirstDefaults(payload, first?.value,',
     'issues) return withFirstDefaults(payload, undefined,',

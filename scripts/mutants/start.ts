@@ -5,7 +5,7 @@ const MANY = 'test/domain/job/start-many.test.ts'
 const LISTED = 'test/domain/schedule/listed-ticks.test.ts'
 
 export const startMutants: readonly Mutant[] = [
-  ...inFile('src/domain/job/start-many.ts', {
+  ...inFile('src/domain/job/start/start-many.ts', {
     'start-many-outlives-its-work': [
       'if (this.#work !== undefined) {',
       'if (this.#work?.open === true) {',

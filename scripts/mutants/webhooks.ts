@@ -64,7 +64,7 @@ export const webhookMutants: readonly Mutant[] = [
       'invalid bytes in application/xml are refused',
     ],
   }),
-  ...inFile('src/domain/job/encode-job.ts', {
+  ...inFile('src/domain/job/payload/encode-job.ts', {
     'earlier-worker-rounds-a-long-integer': [
       "losesDigits(text) ? text.replace('key', 'exactKey') : text",
       'text',

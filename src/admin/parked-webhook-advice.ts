@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type HeldReason, isHeldReason } from '../domain/job/parked-webhook-reasons.ts'
+import { type HeldReason, isHeldReason } from '../domain/stored/parked-webhook-reasons.ts'
 import { type Advice, act } from './operation-advice.ts'
 
 const HELD_TASKS: Readonly<Record<HeldReason, string>> = {

@@ -7,7 +7,6 @@
 import { ISOLATION } from '../domain/operation/options.ts'
 import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../domain/retention/bounds.ts'
 import { HORIZON, WHEN_EXPIRED } from '../domain/retention/late-repeat-options.ts'
-import { WARN_AFTER_MS } from '../domain/transaction/slow-work-watchdog.ts'
 import { IGNORE_MEMBERS } from '../fingerprint/members/ignore-members-option.ts'
 import { inOwnWords } from '../shared/error-name.ts'
 import {
@@ -21,6 +20,7 @@ import {
   type Settings,
 } from '../shared/option-table.ts'
 import { describe, refuseUnknownOptions, shown } from '../shared/options.ts'
+import { WARN_AFTER_MS } from '../shared/watchdog/slow-work-watchdog.ts'
 import type { KeyFrom, RouteOptions } from './options.ts'
 import { PROBLEM_TYPE_BASE } from './response/problem.ts'
 import { mayBeKept } from './response/response.ts'

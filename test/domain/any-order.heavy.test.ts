@@ -7,7 +7,7 @@
  */
 import pg from 'pg'
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { jobPrefetchCases } from '../../tools/conformance/store/job-prefetch.cases.ts'
+import { jobPrefetchCases } from '../contracts/store/job/prefetch.cases.ts'
 import { type Case, drawCase, drawRush } from '../support/any-order/case.ts'
 import { PATHS } from '../support/any-order/paths.ts'
 import { type Played, play } from '../support/any-order/play.ts'

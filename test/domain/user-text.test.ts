@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { encodeJob } from '../../src/domain/job/encode-job.ts'
+import { encodeJob } from '../../src/domain/job/payload/encode-job.ts'
 import { jsonPayload } from '../../src/domain/outbox/json-payload.ts'
 import { fingerprintBytes } from '../../src/fingerprint/fingerprint.ts'
 import { canonicalJson } from '../../src/index.ts'

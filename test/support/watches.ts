@@ -3,7 +3,7 @@
  * quick run starts watches only in files that ask for them, and none outlives its file. The heavy run starts them all.
  */
 import { beforeAll } from 'vitest'
-import { Watchdog } from '../../src/domain/transaction/slow-work-watchdog.ts'
+import { Watchdog } from '../../src/shared/watchdog/slow-work-watchdog.ts'
 
 const restart = Reflect.get(Watchdog.prototype, 'restart')
 const started = new Set<Watchdog>()

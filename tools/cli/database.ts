@@ -14,7 +14,7 @@ import { SILENT_SERVER } from '../../src/adapters/stores/postgres/connection/dia
 import type { PgPool } from '../../src/adapters/stores/postgres/connection/driver-types.ts'
 import type { PostgresJsSql } from '../../src/adapters/stores/postgres-js/index.ts'
 import type { Store } from '../../src/contracts/store/store.ts'
-import { WARN_AFTER_MS, Watchdog } from '../../src/domain/transaction/slow-work-watchdog.ts'
+import { WARN_AFTER_MS, Watchdog } from '../../src/shared/watchdog/slow-work-watchdog.ts'
 import { type CliIo, UsageError } from './io.ts'
 import { isMongoAddress, lackedByMongo, MONGODB_FORM, withMongo } from './mongodb.ts'
 

@@ -7,7 +7,7 @@
  */
 
 import { constants } from 'node:os'
-import { declareAsCommand } from '../../src/domain/standstill/background-checks-allowed.ts'
+import { declareAsCommand } from '../../src/shared/background-checks-allowed.ts'
 import { PACKAGE_VERSION as version } from '../../src/shared/process-wide.ts'
 import { EXIT } from './io.ts'
 import { run } from './run.ts'

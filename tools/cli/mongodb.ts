@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import type { MongoDb } from '../../src/adapters/stores/mongodb/driver-types.ts'
 import type { Store } from '../../src/contracts/store/store.ts'
 import { bounded } from '../../src/shared/waiting.ts'
-import { messageOf } from '../drill/error-message.ts'
+import { messageOf } from '../text/error-message.ts'
 import { type CliIo, UsageError } from './io.ts'
 
 interface Client {

@@ -6,8 +6,8 @@
 
 import { Command, CommanderError } from 'commander'
 import { isOnceError } from '../../src/shared/errors.ts'
-import { messageOf } from '../drill/error-message.ts'
-import { printable } from '../drill/printable.ts'
+import { messageOf } from '../text/error-message.ts'
+import { printable } from '../text/printable.ts'
 import * as commands from './commands.ts'
 import { type CliIo, DifferencesFound, EXIT, NothingMatched, ToldError, UsageError } from './io.ts'
 import { refuseMisreadWords } from './windows-input.ts'

@@ -8,7 +8,7 @@
 export { age } from '../../src/admin/age-text.ts'
 
 import type { NextStep } from '../../src/admin/next-step.ts'
-import { flattened } from '../drill/printable.ts'
+import { flattened } from '../text/printable.ts'
 
 export { actCommand, command, type NextStep } from '../../src/admin/next-step.ts'
 export { flattened }

@@ -5,7 +5,7 @@
  */
 
 import { standIn, type Working } from '../../src/domain/lifecycle/work.ts'
-import { exploration } from '../../src/domain/standstill/background-checks-allowed.ts'
+import { exploration } from '../../src/shared/background-checks-allowed.ts'
 import type { World } from './driver.ts'
 import type { Call } from './network.ts'
 import type { ExploreProvider } from './options.ts'

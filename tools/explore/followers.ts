@@ -5,9 +5,9 @@
  */
 
 import type { OutputRow } from '../../src/contracts/store/job/output.ts'
+import { knownKeyRings } from '../../src/domain/job/encryption/known-key-rings.ts'
+import { decryptedOutput } from '../../src/domain/job/encryption/owner-engine.ts'
 import { type Entry, Reader } from '../../src/domain/job/follow/reader.ts'
-import { knownKeyRings } from '../../src/domain/job/known-key-rings.ts'
-import { decryptedOutput } from '../../src/domain/job/owner-engine.ts'
 import type { Engine } from '../../src/domain/operation/engine.ts'
 import { pagesOf } from '../../src/domain/stored/output-pages.ts'
 import { idAfter } from '../../src/domain/stored/output-rows.ts'

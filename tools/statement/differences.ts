@@ -6,7 +6,7 @@
  */
 
 import type { Difference, DifferenceKind } from '../../src/admin/comparison/options-and-report-types.ts'
-import { flattened } from '../drill/printable.ts'
+import { flattened } from '../text/printable.ts'
 
 /** The byte order mark makes Excel read UTF-8. */
 export const CSV_HEADER =

@@ -5,11 +5,11 @@
  */
 
 import type { Wiper } from '../../src/contracts/store/admin/test-data-wiper.ts'
-import { isIdle } from '../../src/domain/job/graceful-shutdown.ts'
-import { notePassed } from '../../src/domain/job/passed-time.ts'
+import { isIdle } from '../../src/domain/job/owner/graceful-shutdown.ts'
+import { notePassed } from '../../src/domain/job/step/passed-time.ts'
 import { subscriptionsId } from '../../src/domain/listener/subscriptions.ts'
 import { type Engine, engineOf } from '../../src/domain/operation/engine.ts'
-import { isUnderTest } from '../../src/domain/standstill/background-checks-allowed.ts'
+import { isUnderTest } from '../../src/shared/background-checks-allowed.ts'
 import { after } from '../../src/shared/fake-timer-safe-waits.ts'
 import { pause } from '../../src/shared/waiting.ts'
 

@@ -5,10 +5,10 @@
  */
 
 import { type BulkRow, type BulkShelf, setAsideError } from '../../contracts/store/admin/bulk.ts'
-import { OTHER_SECRET, OTHER_TYPE, SHARED_ID } from '../../domain/job/parked-webhook-reasons.ts'
 import { EXPIRED } from '../../domain/operation/expired/permit.ts'
 import type { ScopeInput } from '../../domain/operation/identity.ts'
 import { withPlace } from '../../domain/stored/failure-text.ts'
+import { OTHER_SECRET, OTHER_TYPE, SHARED_ID } from '../../domain/stored/parked-webhook-reasons.ts'
 import { booleanOption, choiceOption, describe, refuseUnknownOptions } from '../../shared/options.ts'
 import { refusedCallIn } from '../../shared/refused-reason.ts'
 import { periodOf } from '../period.ts'

@@ -9,7 +9,7 @@
  */
 
 import type { EraseSearch, StoredOperation } from '../../contracts/store/admin/eraser.ts'
-import { isAcceptedJob, readRequestId } from '../../domain/job/accepted-by-route.ts'
+import { isAcceptedJob, readRequestId } from '../../domain/job/naming/accepted-by-route.ts'
 import { permitIdOf } from '../../domain/operation/expired/permit.ts'
 import { identify } from '../../domain/operation/identity.ts'
 import { isRunOf, runIdsOf } from '../../domain/stored/runs-per-key.ts'

@@ -7,7 +7,7 @@
  */
 
 import type { AuditedError, MessagePlace, StoredMessage } from '../../contracts/store/admin/eraser.ts'
-import { isAcceptedJob } from '../../domain/job/accepted-by-route.ts'
+import { isAcceptedJob } from '../../domain/job/naming/accepted-by-route.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { identify, type ScopeInput, scopeParts } from '../../domain/operation/identity.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'

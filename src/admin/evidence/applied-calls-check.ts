@@ -6,7 +6,7 @@
  */
 
 import type { JobRecord, StepRecord } from '../../contracts/store/job/job-store.ts'
-import { mustNotStay } from '../../domain/job/left-steps.ts'
+import { mustNotStay } from '../../domain/job/owner/left-steps.ts'
 import { isCompensating } from '../../domain/job/step/rejection-row.ts'
 import { isCancelled } from '../../domain/stored/cancel-flag.ts'
 import { shellWord } from '../../shared/shell-word.ts'

@@ -8,8 +8,8 @@
 
 import type { FoundResults } from '../../contracts/store/admin/repair-evidence.ts'
 import { evidenceOf, idInResult } from '../../domain/effect/repair-evidence.ts'
-import { stepPlace } from '../../domain/job/encrypted.ts'
-import { knownKeyRings } from '../../domain/job/known-key-rings.ts'
+import { stepPlace } from '../../domain/job/encryption/encrypted.ts'
+import { knownKeyRings } from '../../domain/job/encryption/known-key-rings.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { decryptText, isEncrypted, opens } from '../../encryption/text.ts'
 import { shellWord } from '../../shared/shell-word.ts'

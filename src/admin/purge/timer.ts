@@ -5,7 +5,7 @@
  */
 
 import type { Engine } from '../../domain/operation/engine.ts'
-import { exploration, isUnderTest } from '../../domain/standstill/background-checks-allowed.ts'
+import { exploration, isUnderTest } from '../../shared/background-checks-allowed.ts'
 import { type AutoPurgeOptions, checkedPurge } from './auto-options.ts'
 
 /** A process that lives only for a moment never purges. */

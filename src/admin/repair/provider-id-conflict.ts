@@ -8,7 +8,7 @@
  */
 
 import type { FoundEffect, JobStore } from '../../contracts/store/job/job-store.ts'
-import { stepPlace } from '../../domain/job/encrypted.ts'
+import { stepPlace } from '../../domain/job/encryption/encrypted.ts'
 import { providerIdIn } from '../../domain/stored/call-hashes.ts'
 import { isEncryptedResult } from '../../domain/stored/encrypted-result.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'

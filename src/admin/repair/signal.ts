@@ -5,7 +5,7 @@
  */
 
 import { hasCaller } from '../../domain/job/cancel/outcome.ts'
-import { payloadPlace } from '../../domain/job/encrypted.ts'
+import { payloadPlace } from '../../domain/job/encryption/encrypted.ts'
 import { encodeSignal, isStored, type SignalAnswer } from '../../domain/job/step/signal-value-and-answers.ts'
 import { waitWords } from '../../domain/job/step/suspend-for-wait.ts'
 import { send } from '../../domain/job/wait/send-signal.ts'

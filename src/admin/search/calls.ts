@@ -6,8 +6,8 @@
  */
 
 import type { CallFinder, CallRow, HashedPart } from '../../contracts/store/admin/call-finder.ts'
-import { stepPlace } from '../../domain/job/encrypted.ts'
-import { knownKeyRings } from '../../domain/job/known-key-rings.ts'
+import { stepPlace } from '../../domain/job/encryption/encrypted.ts'
+import { knownKeyRings } from '../../domain/job/encryption/known-key-rings.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { firstHashOf, HASHES_OF_KEY, hashOf, providerIdIn, referenceIn } from '../../domain/stored/call-hashes.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'

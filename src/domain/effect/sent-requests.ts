@@ -7,12 +7,12 @@
  * @module
  */
 
+import { byName, type Sent, subscribeToRequests } from '../../patches/request-channels.ts'
 import type { EarlierRequests } from '../provider/earlier-requests.ts'
 import { isPlainText } from '../provider/fetch-response.ts'
 import type { ProviderAnswer } from '../provider/index.ts'
 import { runStep, stepAround } from '../transaction/current-work.ts'
 import { KeySearch } from './key-search.ts'
-import { byName, type Sent, subscribeToRequests } from './request-channels.ts'
 
 /** The key of a `keyed` call, which its requests are searched for. */
 export interface SoughtKey {

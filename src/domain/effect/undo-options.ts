@@ -1,5 +1,5 @@
 /**
- * The types of the option `undo` of an effect. ../job/refund-job.ts starts its kind.
+ * The types of the option `undo` of an effect. ../job/step/refund-job.ts starts its kind.
  *
  * @module
  */

@@ -17,7 +17,7 @@ import type {
 } from '../../contracts/store/operation/operation-store.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
-import { decryptedRecord, encryptedOutcome } from '../job/encrypted.ts'
+import { decryptedRecord, encryptedOutcome } from '../job/encryption/encrypted.ts'
 import { isFinished } from '../operation/is-finished.ts'
 import { PROGRESS_SCOPE } from '../progress/stream-identity.ts'
 

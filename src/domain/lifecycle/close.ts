@@ -14,7 +14,7 @@
 import type { OutboxStore } from '../../contracts/store/outbox/outbox-store.ts'
 import type { RunningPart } from '../../shared/running-parts.ts'
 import { bounded, pause } from '../../shared/waiting.ts'
-import { beginStopOfRuns } from '../job/graceful-shutdown.ts'
+import { beginStopOfRuns } from '../job/owner/graceful-shutdown.ts'
 import { STOP_TIMEOUT_MS } from '../lease/stop-times.ts'
 import type { Engine } from '../operation/engine.ts'
 

@@ -8,10 +8,10 @@
  */
 
 import type { NewRepeats } from '../../contracts/store/repeat-counts.ts'
+import { isUnderTest } from '../../shared/background-checks-allowed.ts'
 import { detached } from '../../shared/detach-async-context.ts'
 import { causeOf } from '../../shared/error-text.ts'
 import { isOnceError } from '../../shared/errors.ts'
-import { isUnderTest } from '../standstill/background-checks-allowed.ts'
 import { DROPPED, idOfMessage } from './ids-and-retention.ts'
 import { EVENTS, type Repeat, type RepeatHost } from './repeat.ts'
 

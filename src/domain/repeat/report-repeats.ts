@@ -4,9 +4,9 @@
  * @module
  */
 
+import { isUnderTest } from '../../shared/background-checks-allowed.ts'
 import type { ErrorCode } from '../../shared/errors.ts'
 import { Lazy } from '../../shared/lazy.ts'
-import { isUnderTest } from '../standstill/background-checks-allowed.ts'
 import type { Repeat, RepeatEvent, RepeatHost, RepeatPart } from './repeat.ts'
 
 export interface Repeats {

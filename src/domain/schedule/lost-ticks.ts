@@ -6,7 +6,7 @@
 
 import type { LostWindow } from '../../contracts/store/job/lost-window.ts'
 import type { Store } from '../../contracts/store/store.ts'
-import { tickKey } from '../job/tick-key.ts'
+import { tickKey } from '../job/naming/tick-key.ts'
 import { identify } from '../operation/identity.ts'
 import { lastTick } from './catch-up.ts'
 import { storedSchedules } from './lateness.ts'

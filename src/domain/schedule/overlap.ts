@@ -1,7 +1,7 @@
 /**
  * Overlap: the policy for a tick's job that is unfinished when the next tick is due. (SC52)
  *
- * A job that is parked, or that ../job/superseded.ts keeps, continues alongside its successor (I11).
+ * A job that is parked, or that ../job/replace/superseded.ts keeps, continues alongside its successor (I11).
  *
  * @module
  */
@@ -9,7 +9,7 @@
 import type { JobRecord } from '../../contracts/store/job/job-store.ts'
 import type { EndAnswer } from '../act/end.ts'
 import { kinds } from '../job/kind.ts'
-import { endSuperseded, type Superseded } from '../job/superseded.ts'
+import { endSuperseded, type Superseded } from '../job/replace/superseded.ts'
 import type { Engine } from '../operation/engine.ts'
 import { identify, type ScopeInput } from '../operation/identity.ts'
 import { RETENTION_DEFAULT_MS } from '../retention/bounds.ts'

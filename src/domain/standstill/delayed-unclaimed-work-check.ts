@@ -7,10 +7,10 @@
  */
 
 import type { Store } from '../../contracts/store/store.ts'
+import { mayCheckInBackground } from '../../shared/background-checks-allowed.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { WARN_AFTER_MS, Watchdog } from '../transaction/slow-work-watchdog.ts'
-import { mayCheckInBackground } from './background-checks-allowed.ts'
+import { WARN_AFTER_MS, Watchdog } from '../../shared/watchdog/slow-work-watchdog.ts'
 
 /** Pause between two checks. */
 const REST_MS = 30_000

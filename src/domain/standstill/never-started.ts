@@ -6,9 +6,9 @@
  * @module
  */
 
+import { mayCheckInBackground } from '../../shared/background-checks-allowed.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { WARN_AFTER_MS, Watchdog } from '../transaction/slow-work-watchdog.ts'
-import { mayCheckInBackground } from './background-checks-allowed.ts'
+import { WARN_AFTER_MS, Watchdog } from '../../shared/watchdog/slow-work-watchdog.ts'
 import type { DelayedCheck } from './delayed-unclaimed-work-check.ts'
 
 const USES = ['start', 'drain', 'stop']

@@ -9,7 +9,7 @@ import type { StandstillState } from '../../contracts/store/admin/inspector.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { LIST } from '../../shared/cli-command.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { quoted } from './connection-warnings.ts'
+import { quoted } from '../outage/connection-warnings.ts'
 import { standstills } from './standstills.ts'
 import { lackingWorker } from './why-waiting.ts'
 

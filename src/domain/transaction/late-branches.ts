@@ -12,7 +12,8 @@
  * @module
  */
 
-import { type AsyncHook, createHook, executionAsyncId, executionAsyncResource, triggerAsyncId } from 'node:async_hooks'
+import { executionAsyncId, executionAsyncResource, triggerAsyncId } from 'node:async_hooks'
+import { type SharedHook, sharedHook } from '../../patches/async-hook.ts'
 import { backgroundPause, microtask, soon } from '../../shared/fake-timer-safe-waits.ts'
 import { type WorkInTransaction, workInTransaction } from './current-work.ts'
 
@@ -21,9 +22,8 @@ const FOLLOW_MS = 60_000
 const MOMENT = Symbol('moment')
 type Resource = { [MOMENT]?: number }
 
-/** It slows every promise of the process, so it is on only while works need it. Null if the runtime lacks it. */
-let hook: AsyncHook | null | undefined
-let followedWorks = 0
+/** Null if the runtime lacks it. */
+let hook: SharedHook | null | undefined
 /** One clock for all works, because a work inherits the moment of the code that has started it. */
 let clock = 0
 /** The transaction whose answer has started the microtasks that run now. */
@@ -54,7 +54,7 @@ export class Span {
 
   /** Undefined on a runtime without the hook, such as Cloudflare Workers. */
   static of(work: WorkInTransaction | undefined): Span | undefined {
-    if (hook === undefined) hook = usableHook()
+    if (hook === undefined) hook = sharedHook({ init, promiseResolve })
     if (hook === null || work === undefined || work.afterEnd === null) return undefined
     return new Span((work.branches ??= follow(work)) as Branches)
   }
@@ -140,26 +140,9 @@ function promiseResolve(id: number): void {
 
 function follow(work: WorkInTransaction): Branches {
   const branches = new Branches()
-  if (followedWorks++ === 0) hook?.enable()
+  hook?.hold()
+  const unfollow = () => hook?.release()
   const ended = () => (branches.undone.size === 0 ? unfollow() : void backgroundPause(FOLLOW_MS).then(unfollow))
   work.afterEnd = [...(work.afterEnd ?? []), ended]
   return branches
-}
-
-function unfollow(): void {
-  if (--followedWorks === 0) hook?.disable()
-}
-
-/** In workerd `createHook` throws, or its hook is never called. Bun prints a warning, and Deno has only a part of the module. */
-function usableHook(): AsyncHook | null {
-  if ('Bun' in globalThis || 'Deno' in globalThis) return null
-  try {
-    let isCalled = false
-    const probe = createHook({ init: () => void (isCalled = true) }).enable()
-    void Promise.resolve()
-    probe.disable()
-    return isCalled ? createHook({ init, promiseResolve }) : null
-  } catch {
-    return null
-  }
 }

@@ -4,13 +4,13 @@
  * A framework may start a timer for all customers during one request, and the timer keeps that context. So the refusal ends after some
  * seconds if no retry can repeat the writes. Otherwise a warning says that it stays.
  *
- * The rejected promise is often that of the application's async function, which the package cannot reach. A listener for
- * `unhandledRejection` would silence all other rejections, and would not stop the application's own listener from exiting. So
- * `process.emit` is wrapped, at the first such error.
+ * The rejected promise is often that of the application's async function, which the package cannot reach. So the error is
+ * intercepted when it reaches the process.
  *
  * @module
  */
 
+import { interceptUnhandled } from '../../patches/unhandled-errors.ts'
 import { causeOf } from '../../shared/error-text.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
@@ -41,7 +41,6 @@ interface Filter {
   isOn?: boolean
   /** By their errors. */
   readonly calls: WeakMap<object, FailedCall>
-  emit?: unknown
   last?: FailedCall
 }
 
@@ -89,29 +88,23 @@ function reportLastingRefusal({ origin, route }: Undoable): void {
 /** If no code handles this error, it becomes a warning. */
 export function filtered<E extends Error>(error: E, work: Undoable, name: string, cause: string = causeOf(error)): E {
   if (filter.isOn === false) return error
-  // A library such as signal-exit may have restored the method that it had found.
-  if (filter.emit !== Reflect.get(process, 'emit')) installFilter()
+  interceptUnhandled(reportIfNotAwaited)
   filter.last = { name, cause, work, isOurs: isOnceError(error) }
   filter.calls.set(error, filter.last)
   return error
 }
 
-function installFilter(): void {
-  const emit = Reflect.get(process, 'emit') as (...given: unknown[]) => boolean
-  Reflect.set(process, 'emit', function (this: unknown, ...given: unknown[]) {
-    const isUnhandled = given[0] === 'unhandledRejection' || given[0] === 'uncaughtException'
-    const call = isUnhandled && filter.isOn !== false ? callBehind(given[1], 0) : undefined
-    // An error that has left the work was awaited. The rejection is then that of a whole operation.
-    if (call === undefined || (call.isOurs && call.work.thrown === given[1])) return Reflect.apply(emit, this, given)
-    call.work.origin?.reporter.report(
-      'call-not-awaited',
-      `A call (${call.name}) failed because of the guarded transaction, and no code awaited it or caught its error. ` +
-        `Await it, also in a hook (forEach does not wait), or start it with outside(). Cause: ${call.cause}`,
-      call.name,
-    )
-    return true
-  })
-  filter.emit = Reflect.get(process, 'emit')
+function reportIfNotAwaited(error: unknown): boolean {
+  const call = filter.isOn === false ? undefined : callBehind(error, 0)
+  // An error that has left the work was awaited. The rejection is then that of a whole operation.
+  if (call === undefined || (call.isOurs && call.work.thrown === error)) return false
+  call.work.origin?.reporter.report(
+    'call-not-awaited',
+    `A call (${call.name}) failed because of the guarded transaction, and no code awaited it or caught its error. ` +
+      `Await it, also in a hook (forEach does not wait), or start it with outside(). Cause: ${call.cause}`,
+    call.name,
+  )
+  return true
 }
 
 /** Mongoose wraps the error of a validator's query in `errors` and `reason`. Prisma and MikroORM keep only the message. */

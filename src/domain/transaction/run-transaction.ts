@@ -17,13 +17,13 @@ import type {
   CommitEnd,
   GuardedTransaction,
 } from '../../contracts/store/transaction/guarded-transaction.ts'
+import { configureBluebirdIfDue } from '../../patches/bluebird.ts'
 import { withReason } from '../../shared/error-subtype.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { isThrownSuccess, redirectAfterRollback } from '../../shared/thrown-success.ts'
 import { OutboxBuffer } from '../outbox/buffer.ts'
 import type { EventIds } from '../outbox/message.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
-import { configureBluebirdIfDue } from './bluebird.ts'
 import { conflictFactsOf } from './contention.ts'
 import { type LiveWorkContext, TransactionContext } from './context.ts'
 import { noteTransactionEnd, startWork, type WorkInTransaction } from './current-work.ts'

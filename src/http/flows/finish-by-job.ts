@@ -6,8 +6,8 @@
  */
 
 import type { Attempt } from '../../contracts/store/operation/operation-store.ts'
+import { isSameKeyRing } from '../../domain/job/encryption/known-key-rings.ts'
 import { definedKind } from '../../domain/job/kind.ts'
-import { isSameKeyRing } from '../../domain/job/known-key-rings.ts'
 import type { RunSettings } from '../../domain/job/options.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import type { RequestedJob } from '../../domain/operation/new-job-record.ts'

@@ -1,12 +1,12 @@
 /**
- * Bluebird before version 3.7 cannot be told to keep the async context of its callbacks (../../domain/transaction/bluebird.ts).
+ * Bluebird before version 3.7 cannot be told to keep the async context of its callbacks (../../patches/bluebird.ts).
  * It may belong to a library that never sends a query, so it only gets a warning.
  *
  * @module
  */
 
-import { configureBluebird } from '../../domain/transaction/bluebird.ts'
 import { currentWork, withoutWork } from '../../domain/transaction/current-work.ts'
+import { configureBluebird } from '../../patches/bluebird.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 
 const checked = new WeakSet<Reporter>()

@@ -10,13 +10,18 @@
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
 import { isJson, parseMediaType } from '../../fingerprint/media-type.ts'
+import { arrivesUnread, hasArrived } from '../../patches/http/internals.ts'
+import {
+  canCopyArrivingBody,
+  copyArrivingBody,
+  keepUntilRead,
+  showSocketAsReadable,
+} from '../../patches/http/request-overlay.ts'
 import { RELEASE } from '../../shared/process-wide.ts'
 import type { ReadBody, RequestBody } from '../exchange.ts'
 import { SetupError } from '../reports/setup-error.ts'
 import { addChunk } from '../request/body-chunks.ts'
 import { NO_BODY } from '../response/response.ts'
-import { arrivesUnread, hasArrived } from './internals.ts'
-import { canCopyArrivingBody, copyArrivingBody, keepUntilRead, showSocketAsReadable } from './request-overlay.ts'
 
 /** The members that body parsers set on a request. */
 export interface ParsedRequest {

@@ -6,6 +6,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { withoutWork } from '../../domain/transaction/current-work.ts'
+import { bindEvents } from '../../patches/http/request-overlay.ts'
 import { microtask } from '../../shared/fake-timer-safe-waits.ts'
 import type { Exchange, GuardAnswer, Instead, LiveRouteContext, Raised } from '../exchange.ts'
 import type { Guard } from '../guard.ts'
@@ -14,7 +15,6 @@ import { failureProblem } from '../response/problem.ts'
 import { headOf, NO_BODY, type Produced, type WholeResponse } from '../response/response.ts'
 import { knownBody, type ParsedRequest, peekBody, rawHeadersOf, readBody } from './body.ts'
 import { HeldResponse } from './held-response.ts'
-import { bindEvents } from './request-overlay.ts'
 import { headerList, sendWhole, writeHeaders } from './whole-response.ts'
 
 /** One request on the server of Node.js, with the framework's additions. */
@@ -132,7 +132,7 @@ export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange
   })
 }
 
-/** A held response hides its socket and its end (./hide-client-disconnect.ts). A response of HTTP/2 has a stream. */
+/** A held response hides its socket and its end (../../patches/http/hide-client-disconnect.ts). A response of HTTP/2 has a stream. */
 function closeWatch(response: ServerResponse & { readonly stream?: { readonly destroyed?: unknown } }): () => boolean {
   const connection = response.stream ?? response.socket
   return () => response.destroyed || connection?.destroyed === true

@@ -19,6 +19,16 @@ import type { ServerResponse } from 'node:http'
 import { isFinalStatus } from '../../domain/operation/response.ts'
 import { currentWork, isInside, withoutWork } from '../../domain/transaction/current-work.ts'
 import { noteAnswer } from '../../domain/transaction/refused-write.ts'
+import { deferSocketDestroy, resumeSocketDestroy, watchConnection } from '../../patches/http/deferred-socket-close.ts'
+import { ClientDisconnect } from '../../patches/http/hide-client-disconnect.ts'
+import { http } from '../../patches/http/http-module.ts'
+import {
+  type Holder,
+  type NativeMethods,
+  redirectMethods,
+  type Trailers,
+  watchHeaderChanges,
+} from '../../patches/http/response-overlay.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { microtask } from '../../shared/fake-timer-safe-waits.ts'
 import { addChunk, joinChunks } from '../request/body-chunks.ts'
@@ -32,17 +42,7 @@ import {
 } from '../response/response.ts'
 import { ResponseDestroyed } from '../stream/route-stream.ts'
 import type { StreamedBody } from '../stream/streamed-body.ts'
-import { deferSocketDestroy, resumeSocketDestroy, watchConnection } from './deferred-socket-close.ts'
-import { ClientDisconnect } from './hide-client-disconnect.ts'
-import { http } from './http-module.ts'
 import { type Holding, LiveResponse } from './live-response.ts'
-import {
-  type Holder,
-  type NativeMethods,
-  redirectMethods,
-  type Trailers,
-  watchHeaderChanges,
-} from './response-overlay.ts'
 import {
   type HeaderEntry,
   hasBody,

@@ -6,11 +6,11 @@
 
 import type { ServerResponse } from 'node:http'
 import { withoutWork } from '../../domain/transaction/current-work.ts'
+import { resumeSocketDestroy } from '../../patches/http/deferred-socket-close.ts'
+import { ownsSocket, setClosed } from '../../patches/http/internals.ts'
+import type { NativeMethods } from '../../patches/http/response-overlay.ts'
+import { SocketListeners } from '../../patches/http/socket-listeners.ts'
 import type { Head, StreamHost } from '../stream/streamed-body.ts'
-import { resumeSocketDestroy } from './deferred-socket-close.ts'
-import { ownsSocket, setClosed } from './internals.ts'
-import type { NativeMethods } from './response-overlay.ts'
-import { SocketListeners } from './socket-listeners.ts'
 import { writeHeaders } from './whole-response.ts'
 
 /** The part of ./held-response.ts that it needs. */

@@ -5,8 +5,8 @@
  */
 
 import type { ServerResponse } from 'node:http'
+import { ownsSocket } from '../../patches/http/internals.ts'
 import { groupedHeaders, type HeaderList, type StatusResponse, type WholeResponse } from '../response/response.ts'
-import { ownsSocket } from './internals.ts'
 
 /** A header as node keeps it. */
 export type HeaderEntry = readonly [name: string, value: number | string | string[]]

@@ -7,8 +7,8 @@
  */
 
 import type { ServerResponse } from 'node:http'
-import { http } from './http-module.ts'
-import type { Trailers } from './response-overlay.ts'
+import { http } from '../../patches/http/http-module.ts'
+import type { Trailers } from '../../patches/http/response-overlay.ts'
 import { hasBody, reasonPhraseOf, setReasonPhrase } from './whole-response.ts'
 
 export type Callback = (error?: Error | null) => void

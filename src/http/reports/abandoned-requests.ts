@@ -7,7 +7,7 @@
  */
 
 import type { Engine } from '../../domain/operation/engine.ts'
-import { mayCheckInBackground } from '../../domain/standstill/background-checks-allowed.ts'
+import { mayCheckInBackground } from '../../shared/background-checks-allowed.ts'
 import { LIST } from '../../shared/cli-command.ts'
 import { detached } from '../../shared/detach-async-context.ts'
 

@@ -8,8 +8,8 @@
  */
 
 import type { Store } from '../../contracts/store/store.ts'
-import { WARN_AFTER_MS } from '../../domain/transaction/slow-work-watchdog.ts'
 import { OnceError } from '../../shared/errors.ts'
+import { WARN_AFTER_MS } from '../../shared/watchdog/slow-work-watchdog.ts'
 
 export interface Waiting {
   /** Returns a function that says whether the caller has left. Called only for a request during an overload, as it may be costly. */

@@ -6,8 +6,8 @@
 
 import type { Engine } from '../../domain/operation/engine.ts'
 import { workInTransaction } from '../../domain/transaction/current-work.ts'
-import { WARN_AFTER_MS, Watchdog } from '../../domain/transaction/slow-work-watchdog.ts'
-import { watched } from '../../domain/transaction/watch-promises-and-queues.ts'
+import { WARN_AFTER_MS, Watchdog } from '../../shared/watchdog/slow-work-watchdog.ts'
+import { watched } from '../../shared/watchdog/watch-promises-and-queues.ts'
 import type { Exchange } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
 

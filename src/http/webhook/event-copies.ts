@@ -8,13 +8,13 @@
  */
 
 import type { JobRecord, Release } from '../../contracts/store/job/job-store.ts'
-import { decryptedPayload } from '../../domain/job/encrypted.ts'
+import { decryptedPayload } from '../../domain/job/encryption/encrypted.ts'
 import type { DefinedKind } from '../../domain/job/kind.ts'
-import { isHeldReason } from '../../domain/job/parked-webhook-reasons.ts'
-import { jobOf } from '../../domain/job/stored-job.ts'
-import { endSuperseded } from '../../domain/job/superseded.ts'
+import { jobOf } from '../../domain/job/payload/stored-job.ts'
+import { endSuperseded } from '../../domain/job/replace/superseded.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { refuseOther } from '../../domain/operation/operation.ts'
+import { isHeldReason } from '../../domain/stored/parked-webhook-reasons.ts'
 import { fingerprint } from '../../fingerprint/fingerprint.ts'
 import { hash, randomUUID } from '../../shared/crypto.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'

@@ -6,10 +6,10 @@
  * @module
  */
 
-import { isHeldReason, OTHER_SECRET, OTHER_TYPE, SHARED_ID } from '../../domain/job/parked-webhook-reasons.ts'
 import { GivenBack } from '../../domain/lease/release-without-failure.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { EXPIRED } from '../../domain/operation/expired/permit.ts'
+import { isHeldReason, OTHER_SECRET, OTHER_TYPE, SHARED_ID } from '../../domain/stored/parked-webhook-reasons.ts'
 import { hash } from '../../shared/crypto.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { type Applied, type Applier, type Scoped, scopeOf } from './apply.ts'

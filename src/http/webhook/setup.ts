@@ -4,7 +4,7 @@
  * @module
  */
 
-import { stateEncryptionOfRoute } from '../../domain/job/stated-encryption.ts'
+import { stateEncryptionOfRoute } from '../../domain/job/encryption/stated-encryption.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { scopeParts } from '../../domain/operation/identity.ts'
 import { refuseWrongPartition, requirePart } from '../../domain/operation/missing-store-parts.ts'

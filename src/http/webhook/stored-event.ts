@@ -4,9 +4,9 @@
  * @module
  */
 
-import { encodeJob } from '../../domain/job/encode-job.ts'
-import { encryptedPayload } from '../../domain/job/encrypted.ts'
+import { encryptedPayload } from '../../domain/job/encryption/encrypted.ts'
 import type { DefinedKind, Job } from '../../domain/job/kind.ts'
+import { encodeJob } from '../../domain/job/payload/encode-job.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { newJob } from '../../domain/operation/new-job-record.ts'
 import { newAttempt } from '../../domain/operation/operation.ts'

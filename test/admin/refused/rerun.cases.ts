@@ -1,6 +1,6 @@
 /** A job that a provider has refused is listed, and runs again at most once. The cases hold on every store. */
 import { expect, test } from 'vitest'
-import { acceptedScopePart } from '../../../src/domain/job/accepted-by-route.ts'
+import { acceptedScopePart } from '../../../src/domain/job/naming/accepted-by-route.ts'
 import { found } from '../../../src/index.ts'
 import { ACT, down, Gate } from '../../domain/job/cancel/cancel.cases.ts'
 import type { Desk } from './desk.ts'

@@ -17,7 +17,7 @@ import { type OperationResolving, resolveJob } from '../../../src/domain/act/res
 import { type Signal, signalJob } from '../../../src/domain/act/signal.ts'
 import { undoOnJob } from '../../../src/domain/act/undo.ts'
 import { newRunId } from '../../../src/domain/stored/runs-per-key.ts'
-import { ACT, effectOf, KIND, recordOf, releaseOf, stepOf } from '../../../tools/conformance/store/job-setup.ts'
+import { ACT, effectOf, KIND, recordOf, releaseOf, stepOf } from '../../contracts/store/job/setup.ts'
 
 export interface Scene {
   readonly store: Store<unknown>

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { CHARS_MAX, JOBS_MAX, REPLACING_MAX } from '../../../src/domain/job/start-many.ts'
+import { CHARS_MAX, JOBS_MAX, REPLACING_MAX } from '../../../src/domain/job/start/start-many.ts'
 import { OnceError } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { FAILED, fresh, shopOn } from '../transaction/joined-claims.ts'

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { idempotency, webhook } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { github } from '../../../src/adapters/webhooks/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
-import { defineKind } from '../../../src/domain/job/define-kind.ts'
+import { defineKind } from '../../../src/domain/job/define/define-kind.ts'
 import type { Signals } from '../../../src/domain/job/wait/kind-methods.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import {

@@ -14,8 +14,8 @@ import {
   ownsSocket,
   setClosed,
   setSocket,
-} from '../../../src/http/node/internals.ts'
-import { canCopyArrivingBody } from '../../../src/http/node/request-overlay.ts'
+} from '../../../src/patches/http/internals.ts'
+import { canCopyArrivingBody } from '../../../src/patches/http/request-overlay.ts'
 
 async function listen(server: net.Server): Promise<number> {
   await once(server.listen(0, '127.0.0.1'), 'listening')

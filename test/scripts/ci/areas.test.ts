@@ -5,7 +5,7 @@ import { PROOFS } from '../../../scripts/ci/select.ts'
 
 test.for([
   ['mongodb', 'test/tools/cli/doctor-mongodb.release.test.ts'],
-  ['mongodb', 'src/domain/job/start.ts test/adapters/stores/mongodb/job/once.heavy.test.ts'],
+  ['mongodb', 'src/domain/job/start/start.ts test/adapters/stores/mongodb/job/once.heavy.test.ts'],
   ['kafka', 'test/domain/outbox/debezium.release.test.ts'],
   ['checkout', 'examples/starters/checkout/shop.ts'],
   ['drill', 'examples/zoo/a.drill.ts'],

@@ -1,4 +1,4 @@
-import { eraseCases } from '../../../tools/conformance/store/erase.cases.ts'
+import { eraseCases } from '../../contracts/store/erase.cases.ts'
 import { stores } from '../../support/harnesses/stores.ts'
 import { runConformance } from './run.ts'
 

@@ -1,4 +1,4 @@
-import { jobCases } from '../../../tools/conformance/store/job.cases.ts'
+import { jobCases } from '../../contracts/store/job/all.cases.ts'
 import { stores } from '../../support/harnesses/stores.ts'
 import { runConformance } from './run.ts'
 

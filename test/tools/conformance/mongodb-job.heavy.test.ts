@@ -1,5 +1,5 @@
 import { describe } from 'vitest'
-import { jobCases } from '../../../tools/conformance/store/job.cases.ts'
+import { jobCases } from '../../contracts/store/job/all.cases.ts'
 import { mongoHarness } from '../../support/harnesses/mongodb.ts'
 import { sharedMongo } from '../../support/mongodb.ts'
 import { runConformance } from './run.ts'

@@ -3,7 +3,6 @@
  * A sound store passes; each wrong variant fails a case.
  */
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { jobCases } from '../../../tools/conformance/store/job.cases.ts'
 import {
   type ConformanceCase,
   inboxCases,
@@ -14,6 +13,7 @@ import {
   retentionCases,
   type StoreHarness,
 } from '../../../tools/testing/index.ts'
+import { jobCases } from '../../contracts/store/job/all.cases.ts'
 import { memoryHarness } from '../../support/harnesses/memory.ts'
 
 type Part = 'operations' | 'inbox' | 'outbox' | 'jobs' | 'progress'

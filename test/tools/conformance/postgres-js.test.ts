@@ -1,12 +1,13 @@
 /** The suites of the store through postgres.js. Version 3 renames the store's columns, so it gets the transforms in every run. */
-import { eraseCases } from '../../../tools/conformance/store/erase.cases.ts'
+
 import { inboxCases } from '../../../tools/conformance/store/inbox.cases.ts'
 import { inboxWaitingCases } from '../../../tools/conformance/store/inbox-waiting.cases.ts'
-import { jobCases } from '../../../tools/conformance/store/job.cases.ts'
 import { operationCases } from '../../../tools/conformance/store/operation.cases.ts'
 import { outboxCases } from '../../../tools/conformance/store/outbox.cases.ts'
 import { progressCases } from '../../../tools/conformance/store/progress.cases.ts'
 import { retentionCases } from '../../../tools/conformance/store/retention.cases.ts'
+import { eraseCases } from '../../contracts/store/erase.cases.ts'
+import { jobCases } from '../../contracts/store/job/all.cases.ts'
 import { postgresJsHarness } from '../../support/harnesses/postgres-js.ts'
 import { DRIVERS, unusual } from '../../support/postgres-js.ts'
 import { everyNthInCi, sized } from '../../support/sized.ts'

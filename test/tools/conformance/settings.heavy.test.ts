@@ -1,11 +1,11 @@
 /** The suites of the store on a database whose settings are all unusual. */
 import { inboxCases } from '../../../tools/conformance/store/inbox.cases.ts'
 import { inboxWaitingCases } from '../../../tools/conformance/store/inbox-waiting.cases.ts'
-import { jobCases } from '../../../tools/conformance/store/job.cases.ts'
 import { operationCases } from '../../../tools/conformance/store/operation.cases.ts'
 import { outboxCases } from '../../../tools/conformance/store/outbox.cases.ts'
 import { progressCases } from '../../../tools/conformance/store/progress.cases.ts'
 import { retentionCases } from '../../../tools/conformance/store/retention.cases.ts'
+import { jobCases } from '../../contracts/store/job/all.cases.ts'
 import { postgresHarness } from '../../support/harnesses/postgres.ts'
 import { UNUSUAL_SETTINGS } from '../../support/unusual-settings.ts'
 import { runConformance } from './run.ts'

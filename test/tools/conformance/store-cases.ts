@@ -1,5 +1,3 @@
-import { eraseCases } from '../../../tools/conformance/store/erase.cases.ts'
-import { jobCases } from '../../../tools/conformance/store/job.cases.ts'
 import type { StoreCase } from '../../../tools/conformance/store/suite.ts'
 import {
   inboxCases,
@@ -9,6 +7,8 @@ import {
   progressCases,
   retentionCases,
 } from '../../../tools/testing/index.ts'
+import { eraseCases } from '../../contracts/store/erase.cases.ts'
+import { jobCases } from '../../contracts/store/job/all.cases.ts'
 
 /** All published suites of a store. */
 export const storeCases: readonly StoreCase[] = [

@@ -5,9 +5,9 @@
  */
 
 import type { ComparedCall, CompareReport, Difference } from '../../../src/admin/comparison/options-and-report-types.ts'
-import { oneLine } from '../../drill/printable.ts'
 import { quoted } from '../../statement/options.ts'
 import type { Reading } from '../../statement/read.ts'
+import { oneLine } from '../../text/printable.ts'
 import { flattened, paragraphs } from '../table.ts'
 
 const CELL_CHARS_MAX = 80

@@ -5,12 +5,12 @@
  */
 
 import type { DrillChange } from '../../drill/drill.ts'
-import { oneLine, printable } from '../../drill/printable.ts'
 import { certificate } from '../../drill/report/certificate.ts'
 import { exits, findings } from '../../drill/report/findings.ts'
 import { exitLines, tokenLines, verdictText } from '../../drill/report/story.ts'
 import { incompleteText, lastLine } from '../../drill/report/summary.ts'
 import { type DrillResult, isFailure, type WindowResult } from '../../drill/result.ts'
+import { oneLine, printable } from '../../text/printable.ts'
 import type { CliIo } from '../io.ts'
 import type { SavedReports } from './saved-reports.ts'
 import { Stories } from './stories.ts'

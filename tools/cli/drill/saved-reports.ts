@@ -5,7 +5,6 @@
  */
 
 import { isAbsolute, relative, resolve } from 'node:path'
-import { messageOf } from '../../drill/error-message.ts'
 import {
   isReplaceable,
   REPORT_KINDS,
@@ -16,6 +15,7 @@ import {
   writeReports,
 } from '../../drill/report/files.ts'
 import type { DrillResult } from '../../drill/result.ts'
+import { messageOf } from '../../text/error-message.ts'
 import type { CliIo } from '../io.ts'
 
 /** The folder, and a further place for each report. */

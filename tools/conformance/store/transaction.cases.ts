@@ -9,10 +9,9 @@ import type { OutboxRow } from '../../../src/contracts/store/outbox/outbox-store
 import { endByVerdict } from '../../../src/domain/transaction/early-end.ts'
 import { pause } from '../../../src/shared/waiting.ts'
 import type { OpenStore } from './harness.ts'
-import { LEASE_MS } from './job-setup.ts'
 import { rowOf } from './outbox-setup.ts'
 import type { StoreCase } from './suite.ts'
-import type { Subject, TransactionKind } from './transaction-kinds.ts'
+import { LEASE_MS, type Subject, type TransactionKind } from './transaction-kinds.ts'
 
 interface Bench extends Subject {
   readonly opened: OpenStore<unknown>

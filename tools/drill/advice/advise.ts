@@ -4,7 +4,7 @@
  * @module
  */
 
-import { oneLine } from '../printable.ts'
+import { oneLine } from '../../text/printable.ts'
 import type { WindowResult } from '../result.ts'
 import { type Boundary, stepName } from '../run/boundary.ts'
 import type { RunResult } from '../run/execute.ts'

@@ -15,7 +15,7 @@ import { readFile, realpath, stat } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { dirname, extname, join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { messageOf } from '../error-message.ts'
+import { messageOf } from '../../text/error-message.ts'
 import { openFolder } from './folder.ts'
 import { watchOwnConnections } from './own-connections.ts'
 

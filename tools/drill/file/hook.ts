@@ -6,7 +6,7 @@
  */
 
 import { bounded } from '../../../src/shared/waiting.ts'
-import { messageOf } from '../error-message.ts'
+import { messageOf } from '../../text/error-message.ts'
 import { withoutPasswords } from '../passwords.ts'
 
 /** Longer than migrations of a large schema take. */

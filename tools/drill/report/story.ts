@@ -4,9 +4,9 @@
  * @module
  */
 
+import { oneLine, printable } from '../../text/printable.ts'
 import type { Advice, KnownWindows } from '../advice/advise.ts'
 import { type DrillResult, drillToken } from '../drill.ts'
-import { oneLine, printable } from '../printable.ts'
 import type { WindowResult } from '../result.ts'
 import type { RunEvent } from '../run/event.ts'
 import type { RunResult } from '../run/execute.ts'

@@ -6,7 +6,7 @@
 
 import { createRequire } from 'node:module'
 import { pathToFileURL } from 'node:url'
-import { messageOf } from '../error-message.ts'
+import { messageOf } from '../../text/error-message.ts'
 
 export interface PgClient {
   connect(): Promise<unknown>

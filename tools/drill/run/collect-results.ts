@@ -6,7 +6,7 @@
  */
 
 import { pause } from '../../../src/shared/waiting.ts'
-import { messageOf } from '../error-message.ts'
+import { messageOf } from '../../text/error-message.ts'
 import { withoutPasswords } from '../passwords.ts'
 import { type DrillResult, type EndedEarly, isFailure, notRun, type WindowResult } from '../result.ts'
 import type { FoundWindow } from './find-windows.ts'

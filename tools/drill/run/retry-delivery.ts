@@ -5,7 +5,7 @@
  */
 
 import { pause } from '../../../src/shared/waiting.ts'
-import { messageOf } from '../error-message.ts'
+import { messageOf } from '../../text/error-message.ts'
 import type { Delivery, MessageDelivery } from '../file/format.ts'
 import { isMessage } from '../file/validate.ts'
 import type { Attempt } from './attempt.ts'

@@ -14,7 +14,7 @@ import {
 } from '../../../src/contracts/store/job/job-store.ts'
 import type { DoubtScan, OverdueKind, Scanned } from '../../../src/contracts/store/job/overdue.ts'
 import { isGivenUp } from '../../../src/domain/job/finish/given-up.ts'
-import { keyInPayload } from '../../../src/domain/job/key-in-payload.ts'
+import { keyInPayload } from '../../../src/domain/job/naming/key-in-payload.ts'
 import { isInDoubt } from '../../../src/domain/stored/call-doubt.ts'
 import { ATTEMPT_ENDS, summaryIn } from '../../../src/domain/stored/failure-text.ts'
 import { type StepRow, unknownEffectsOf } from '../../../src/domain/stored/step-rows.ts'

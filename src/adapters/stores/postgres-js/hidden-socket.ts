@@ -1,10 +1,10 @@
 /**
- * The driver hides its sockets, so a method of their class is replaced during one synchronous call of the driver.
+ * What the driver does not let us do with its sockets: destroy one, and send without delay.
  *
  * @module
  */
 
-import { Socket } from 'node:net'
+import { socketOf } from '../../../patches/find-socket.ts'
 import { memberOf } from '../../../shared/unknown-values.ts'
 import type { Query } from './driver-types.ts'
 import type { Connection } from './version-3-reserve.ts'
@@ -27,20 +27,4 @@ export function executeWithoutDelay(connection: Connection, query: Query): unkno
   socket?.setNoDelay()
   connection.session = { socket, pid: Number(memberOf(query, 'state', 'pid')) }
   return mayGoOn
-}
-
-/** The last socket whose method `act` has called. */
-export function socketOf(name: 'end' | '_write' | 'ref', act: () => unknown): Socket | undefined {
-  const method: (...args: never[]) => unknown = Reflect.get(Socket.prototype, name)
-  const used: Socket[] = []
-  Reflect.set(Socket.prototype, name, function (this: Socket, ...args: never[]) {
-    used.push(this)
-    return method.apply(this, args)
-  })
-  try {
-    act()
-  } finally {
-    Reflect.set(Socket.prototype, name, method)
-  }
-  return used.at(-1)
 }

@@ -4,10 +4,10 @@
  * @module
  */
 
+import { socketOf } from '../../../patches/find-socket.ts'
 import { microtask } from '../../../shared/fake-timer-safe-waits.ts'
 import type { Wait } from '../postgres/connection/silent-connections.ts'
 import { type End, type Link, type Query, type Rows, type Sql, UNKNOWN, type Version } from './driver-types.ts'
-import { socketOf } from './hidden-socket.ts'
 
 interface Query4 extends Query {
   built: { readonly text: string; readonly values: readonly unknown[]; readonly dynamic: boolean }

@@ -5,7 +5,8 @@
  * @module
  */
 
-import { Socket } from 'node:net'
+import type { Socket } from 'node:net'
+import { atNextConnect } from '../../../patches/find-socket.ts'
 import { backgroundPause, microtask } from '../../../shared/fake-timer-safe-waits.ts'
 import { handled } from '../../../shared/unawaited.ts'
 import { memberOf } from '../../../shared/unknown-values.ts'
@@ -75,25 +76,6 @@ function openingSockets({ options }: Sql): () => readonly Socket[] {
   }
   if (!given) Reflect.defineProperty(options, 'socket', { enumerable: false, get, set })
   return list
-}
-
-let stopWaiting = () => {}
-
-/** Reports the next socket that connects to one of these ports, if it does so in this tick. */
-function atNextConnect(ports: readonly number[], found: (socket: Socket) => void): void {
-  stopWaiting()
-  const connect: (...args: never[]) => unknown = Reflect.get(Socket.prototype, 'connect')
-  stopWaiting = () => {
-    Reflect.set(Socket.prototype, 'connect', connect)
-    stopWaiting = () => {}
-  }
-  microtask(() => stopWaiting())
-  Reflect.set(Socket.prototype, 'connect', function (this: Socket, ...args: never[]) {
-    stopWaiting()
-    const target: unknown = args.flat()[0]
-    if (ports.includes(Number(memberOf(target, 'port') ?? target))) found(this)
-    return connect.apply(this, args)
-  })
 }
 
 /** Version 3 connects again at once. Version 4 counts each as a failure, and would wait up to 20 s although the server answers. */

@@ -6,7 +6,7 @@
 
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
-import { quoted } from '../../standstill/connection-warnings.ts'
+import { quoted } from '../../outage/connection-warnings.ts'
 import type { Envelope } from '../message/envelope.ts'
 import type { RetryLimits, WaitDecision } from './decide.ts'
 import type { Disposition } from './disposition.ts'

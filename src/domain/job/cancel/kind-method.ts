@@ -7,7 +7,7 @@
 import type { Cancel, CancelAnswer } from '../../act/cancel.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { admitLateCall, joinedOf, workInTransaction } from '../../transaction/current-work.ts'
-import type { JobReference, Naming } from '../naming.ts'
+import type { JobReference, Naming } from '../naming/naming.ts'
 import { cancelAlone, cancelCommitted, cancelJoined, cancelOfJob } from './cancel.ts'
 
 /** A job always has a worker. */

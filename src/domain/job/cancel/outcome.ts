@@ -8,9 +8,9 @@ import type { JobRecord } from '../../../contracts/store/job/job-store.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { finisherOf } from '../../operation/unfinished-request-data.ts'
 import { Ending } from '../../operation/work-result.ts'
-import { CANCELLED } from '../cancelled-outcome.ts'
 import { callerOf } from '../finish/caller-data.ts'
 import { endingOfJob, rejectedResponse } from '../finish/response.ts'
+import { CANCELLED } from '../step/cancelled-outcome.ts'
 
 /** A request gets the rejection as a stored response. @throws {OnceError} RESULT_UNAVAILABLE. */
 export function cancelledEnding(job: JobRecord | undefined, ring: KeyRing | undefined): Ending {

@@ -1,5 +1,5 @@
 /**
- * Cause: what a new job stores about the work that starts it. ../start.ts applies it to every start.
+ * Cause: what a new job stores about the work that starts it. ../start/start.ts applies it to every start.
  *
  * @module
  */

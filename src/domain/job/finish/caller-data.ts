@@ -10,7 +10,7 @@ import { decryptText, isEncrypted } from '../../../encryption/text.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { type CallerData, callerPlace, type StoredCaller } from '../../operation/unfinished-request-data.ts'
 import { isEncryptedResult } from '../../stored/encrypted-result.ts'
-import { stepPlace } from '../encrypted.ts'
+import { stepPlace } from '../encryption/encrypted.ts'
 
 /** Empty if an earlier release stored the operation. @throws {OnceError} RESULT_UNAVAILABLE. */
 export function callerOf({ payload }: JobRecord): StoredCaller {

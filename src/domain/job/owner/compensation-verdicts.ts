@@ -10,9 +10,9 @@ import { reportLeft } from '../../effect/warnings.ts'
 import { movementOf, NO_MOVEMENT } from '../../payment/direction.ts'
 import { directionIn, hasAmount, moneyOf } from '../../payment/facts.ts'
 import { isInDoubt } from '../../stored/call-doubt.ts'
-import { mustNotStay } from '../left-steps.ts'
 import type { EndedStep } from '../step/finished-steps.ts'
 import { type Grounds, REJECTION_POSITION } from '../step/rejection-row.ts'
+import { mustNotStay } from './left-steps.ts'
 import { type FinishedWorks, type Judgement, judge, judgeCompensated } from './uncompensated-steps.ts'
 
 export class StepVerdicts {

@@ -9,7 +9,7 @@ import type { OperationIdentity } from '../../../contracts/store/operation/opera
 import { OnceError } from '../../../shared/errors.ts'
 import type { CallGate } from '../../lease/pause-and-limit-interface.ts'
 import { GivenBack } from '../../lease/release-without-failure.ts'
-import { controlOfLimit, type KindLimit, turnMs } from '../limit.ts'
+import { controlOfLimit, type KindLimit, turnMs } from '../kind-options/limit.ts'
 
 /** One response must not stop all other jobs for hours. Its own job waits for the whole time. */
 const HOLD_MAX_MS = 300_000

@@ -11,7 +11,7 @@ import type { JobRecord } from '../../../contracts/store/job/job-store.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import type { HeldLease } from '../../lease/lease.ts'
 import { lastChunks } from '../../progress/last-chunks.ts'
-import { type OwnerEngine } from '../owner-engine.ts'
+import { type OwnerEngine } from '../encryption/owner-engine.ts'
 import { Stopping } from './lease-release-errors.ts'
 
 class StoppedTooOften extends Error {

@@ -15,8 +15,8 @@ import type { Reporter } from '../../../shared/reporter.ts'
 import { backoffMs, pause } from '../../../shared/waiting.ts'
 import { reportNotStored } from '../../lease/warnings.ts'
 import { isFinished } from '../../operation/is-finished.ts'
-import { type OwnerStore } from '../owner-engine.ts'
-import { reportOutcomeLost } from '../warnings.ts'
+import { type OwnerStore } from '../encryption/owner-engine.ts'
+import { reportOutcomeLost } from './warnings.ts'
 
 /** How long an outcome is offered to the store, milliseconds. */
 const SAVE_MAX_MS = 600_000

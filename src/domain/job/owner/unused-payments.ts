@@ -9,8 +9,8 @@ import type { CompensationVerdict, CompensationVerdicts } from '../../../contrac
 import { readAgain, writeStep } from '../../effect/step-writes.ts'
 import { paymentIdIn } from '../../payment/refund-signals.ts'
 import { signalName } from '../../stored/wait-names.ts'
-import { payerOf } from '../refund-job.ts'
 import type { OpRun } from '../step/op-run.ts'
+import { payerOf } from '../step/refund-job.ts'
 import { decodeSignal, isSignal } from '../step/signal-value-and-answers.ts'
 import { timeOutRow } from '../step/waits.ts'
 

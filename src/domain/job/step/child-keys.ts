@@ -9,8 +9,8 @@
 
 import { storedFingerprint } from '../../../fingerprint/stored.ts'
 import { hash, randomUUID } from '../../../shared/crypto.ts'
-import { type OwnerEngine } from '../owner-engine.ts'
-import { isTickKey } from '../tick-key.ts'
+import { type OwnerEngine } from '../encryption/owner-engine.ts'
+import { isTickKey } from '../naming/tick-key.ts'
 
 const CHILD_KEY = /^child:[0-9a-f]{32}:\d+$/
 const HASH_CHARS = 32

@@ -6,7 +6,7 @@
 
 import type { Rejected } from '../../operation/rejected.ts'
 import type { LiveWorkContext } from '../../transaction/context.ts'
-import type { JobName } from '../naming.ts'
+import type { JobName } from '../naming/naming.ts'
 
 /**
  * How a job has ended. `isUnavailable`: its value or rejection was erased, or was too large to store. A cancelled job has the

@@ -14,7 +14,8 @@ import { refuseUnknownOptions } from '../../../shared/options.ts'
 import { writeVerdicts } from '../../effect/step-writes.ts'
 import { refuseNesting } from '../../transaction/current-work.ts'
 import { definedKind, type LiveKind } from '../kind.ts'
-import type { JobName } from '../naming.ts'
+import type { JobName } from '../naming/naming.ts'
+import { checkName } from '../naming/step-name.ts'
 import type { LeaseSettings } from '../options.ts'
 import type { StepAdmission } from './admission.ts'
 import { childKeys, seedOf } from './child-keys.ts'
@@ -22,7 +23,6 @@ import type { ChildKind, ChildOptions } from './child-options.ts'
 import type { Compensation } from './compensation.ts'
 import type { StepHistory } from './history.ts'
 import { type ParentRun, PORTION, StartedChildren } from './started-children.ts'
-import { checkName } from './step-name.ts'
 
 /** The parts of ./op-run.ts that children need. */
 interface Run<Tx> extends ParentRun<Tx> {

@@ -11,11 +11,11 @@ import { AsyncResource } from 'node:async_hooks'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import type { EffectPort } from '../../effect/step-writes.ts'
 import { currentWork, isInside, runStep } from '../../transaction/current-work.ts'
+import { checkName } from '../naming/step-name.ts'
 import type { EndedStep } from './finished-steps.ts'
 import { STEPS_MAX } from './history.ts'
 import type { LiveOp } from './op.ts'
 import { RoundNames } from './round-names.ts'
-import { checkName } from './step-name.ts'
 
 export class Compensation<Tx> {
   /** The steps of each work that has finished in this attempt. */

@@ -13,7 +13,7 @@ import { createHmac, hash } from '../../../shared/crypto.ts'
 import { type EventIds, SHARED_ID_CHARS } from '../../outbox/message.ts'
 import { PROGRESS_SCOPE } from '../../progress/stream-identity.ts'
 import { marksOf, RUN_MARK, scopeMark } from '../../stored/causes.ts'
-import { isTickKey } from '../tick-key.ts'
+import { isTickKey } from '../naming/tick-key.ts'
 import { inOrder } from './child-keys.ts'
 
 export interface ClaimedRun {

@@ -18,10 +18,10 @@ import { OUTCOME_VERSION } from '../../operation/outcome.ts'
 import { showsMoney } from '../../payment/facts.ts'
 import { isInDoubt } from '../../stored/call-doubt.ts'
 import { isEndOfWait } from '../../stored/wait-names.ts'
+import { checkName } from '../naming/step-name.ts'
 import { type Forgotten, pathOf } from './failure-rows.ts'
 import { REJECTION_POSITION } from './rejection-row.ts'
 import { RoundNames } from './round-names.ts'
-import { checkName } from './step-name.ts'
 import { TooManySteps } from './too-many-steps.ts'
 
 /** Most steps of one handler. Its compensation may have as many again. */

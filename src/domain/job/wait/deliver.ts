@@ -12,7 +12,7 @@ import { identify } from '../../operation/identity.ts'
 import { paymentIdIn } from '../../payment/refund-signals.ts'
 import { joinedOf, workInTransaction } from '../../transaction/current-work.ts'
 import { absentPayer } from '../family/cause.ts'
-import type { JobReference } from '../naming.ts'
+import type { JobReference } from '../naming/naming.ts'
 import { type SignalAnswer } from '../step/signal-value-and-answers.ts'
 import { type Receiving, signalsOf } from './kind-methods.ts'
 

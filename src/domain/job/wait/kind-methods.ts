@@ -13,11 +13,11 @@ import { identify } from '../../operation/identity.ts'
 import { handleOf } from '../../operation/in-callers-transaction.ts'
 import { withSavepointToken } from '../../operation/optional-store-methods.ts'
 import { admitLateCall, joinedOf, refuseOwnClaim, workInTransaction } from '../../transaction/current-work.ts'
-import type { JobName, JobReference, Naming } from '../naming.ts'
+import type { JobName, JobReference, Naming } from '../naming/naming.ts'
 import type { LeaseSettings } from '../options.ts'
+import type { WorkerWakeups } from '../start/worker-wakeups.ts'
 import type { SignalName } from '../step/op.ts'
 import { encodeSignal, isStored, type Sending, type SignalAnswer } from '../step/signal-value-and-answers.ts'
-import type { WorkerWakeups } from '../worker-wakeups.ts'
 import { send, sendJoined } from './send-signal.ts'
 
 export interface Signals<Tx, Reference = JobName> {

@@ -9,10 +9,10 @@
 
 import type { BatchJob, DueJob } from '../../../contracts/store/job/job-store.ts'
 import { reportNotStored } from '../../lease/warnings.ts'
-import { decryptedPayload } from '../encrypted.ts'
+import { decryptedPayload } from '../encryption/encrypted.ts'
 import type { DefinedKind } from '../kind.ts'
-import { keyIdOfRun } from '../run-order.ts'
-import { jobOf } from '../stored-job.ts'
+import { jobOf } from '../payload/stored-job.ts'
+import { keyIdOfRun } from '../replace/run-order.ts'
 import { type BatchParts, BatchRun, type Member } from './batch-run.ts'
 
 /** Of one statement. */

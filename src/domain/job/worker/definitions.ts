@@ -8,7 +8,7 @@
 
 import { processWide } from '../../../shared/process-wide.ts'
 import type { Engine } from '../../operation/engine.ts'
-import { WorkerWakeups } from '../worker-wakeups.ts'
+import { WorkerWakeups } from '../start/worker-wakeups.ts'
 
 interface Definition {
   /** A route defines its kind only at the first use. */

@@ -9,7 +9,7 @@
 import type { ClaimableKind, JobStore } from '../../../contracts/store/job/job-store.ts'
 import { SharedPoll } from '../../../shared/shared-poll.ts'
 import type { Wake } from '../../../shared/wakeable-sleep.ts'
-import type { Outage } from '../../standstill/worker-or-schedule-outage.ts'
+import type { Outage } from '../../outage/worker-or-schedule-outage.ts'
 import type { IdlePoll } from './poll-interval.ts'
 
 interface IdleWorker {

@@ -9,7 +9,7 @@ import type { ClaimLimit } from '../../../contracts/store/job/limits.ts'
 import { controlName } from '../../claim/limits.ts'
 import { finishingKind } from '../../operation/unfinished-request-data.ts'
 import type { DefinedKind } from '../kind.ts'
-import { claimLimit } from '../limit.ts'
+import { claimLimit } from '../kind-options/limit.ts'
 
 /** The arguments of one claim. */
 export interface Wanted {

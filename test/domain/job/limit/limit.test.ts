@@ -1,6 +1,6 @@
 import { describe, expect, expectTypeOf, onTestFinished, test, vi } from 'vitest'
 import { allowance, nextTurnInMs } from '../../../../src/domain/claim/limits.ts'
-import { claimLimit } from '../../../../src/domain/job/limit.ts'
+import { claimLimit } from '../../../../src/domain/job/kind-options/limit.ts'
 import { createOnce, type KindLimit, type Warning } from '../../../../src/index.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
 import { memoryHarness } from '../../../support/harnesses/memory.ts'

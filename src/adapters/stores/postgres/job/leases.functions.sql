@@ -35,7 +35,7 @@ end
 $function$;
 
 -- Lists the steps that a rejection leaves, and keeps the payload that names their order. It adds no event `unaccounted`, which
--- would forbid an undo. Other stores use src/domain/job/left-steps.ts.
+-- would forbid an undo. Other stores use src/domain/job/owner/left-steps.ts.
 create or replace function :schema.operation_ended()
   returns trigger
   language plpgsql

@@ -17,7 +17,7 @@ import type {
   StepRecord,
 } from '../../../../contracts/store/job/job-store.ts'
 import type { OutputPage } from '../../../../contracts/store/job/output.ts'
-import { keyInPayload } from '../../../../domain/job/key-in-payload.ts'
+import { keyInPayload } from '../../../../domain/job/naming/key-in-payload.ts'
 import { withRunFacts } from '../../../../domain/stored/runs-per-key.ts'
 import type { ReadStep } from '../../../../domain/stored/step-reads.ts'
 import { withWait } from '../../../../domain/stored/wait-names.ts'

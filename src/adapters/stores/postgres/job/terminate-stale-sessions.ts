@@ -9,7 +9,7 @@
  */
 
 import type { Lease } from '../../../../contracts/store/job/job-store.ts'
-import { Watchdog } from '../../../../domain/transaction/slow-work-watchdog.ts'
+import { Watchdog } from '../../../../shared/watchdog/slow-work-watchdog.ts'
 import { SchemaLocks } from '../connection/advisory-locks.ts'
 import { Connections } from '../connection/connection-limiter.ts'
 import type { PgClient, PgPool } from '../connection/driver-types.ts'

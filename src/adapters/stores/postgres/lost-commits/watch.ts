@@ -7,7 +7,7 @@
  */
 
 import type { ClaimableKind } from '../../../../contracts/store/job/job-store.ts'
-import { mayCheckInBackground } from '../../../../domain/standstill/background-checks-allowed.ts'
+import { mayCheckInBackground } from '../../../../shared/background-checks-allowed.ts'
 import { detached } from '../../../../shared/detach-async-context.ts'
 import type { Reporter } from '../../../../shared/reporter.ts'
 import { bounded } from '../../../../shared/waiting.ts'

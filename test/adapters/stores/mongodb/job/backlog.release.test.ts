@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { mongodb } from '../../../../../src/adapters/stores/mongodb/index.ts'
 import { JOBS } from '../../../../../src/adapters/stores/mongodb/job/documents.ts'
 import { DAY_MS } from '../../../../../src/shared/time-units.ts'
-import { again, jobOf, KIND, recordOf } from '../../../../../tools/conformance/store/job-setup.ts'
+import { again, jobOf, KIND, recordOf } from '../../../../contracts/store/job/setup.ts'
 import { freshDatabase, sharedMongo } from '../../../../support/mongodb.ts'
 
 const DELAYED = 100_000

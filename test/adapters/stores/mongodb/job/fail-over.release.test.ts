@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test 
 import { mongodb } from '../../../../../src/adapters/stores/mongodb/index.ts'
 import { JOBS, STEPS } from '../../../../../src/adapters/stores/mongodb/job/documents.ts'
 import { DAY_MS } from '../../../../../src/shared/time-units.ts'
-import { jobOf, KIND, recordOf } from '../../../../../tools/conformance/store/job-setup.ts'
+import { jobOf, KIND, recordOf } from '../../../../contracts/store/job/setup.ts'
 import { eventually } from '../../../../support/eventually.ts'
 import { openDatabase, type TestDatabase } from '../../../../support/mongodb.ts'
 import { isolate, retried } from '../../../../support/scenes/mongodb-fail-over.ts'

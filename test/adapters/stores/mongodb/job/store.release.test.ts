@@ -24,7 +24,7 @@ import {
   releaseOf,
   stepOf,
   withJobs,
-} from '../../../../../tools/conformance/store/job-setup.ts'
+} from '../../../../contracts/store/job/setup.ts'
 import { openOn } from '../../../../support/harnesses/mongodb.ts'
 import {
   isOfHeartbeat,

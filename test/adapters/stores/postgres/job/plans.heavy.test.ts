@@ -35,7 +35,7 @@ import { reportCall } from '../../../../../src/domain/act/proof.ts'
 import { resolveJob } from '../../../../../src/domain/act/resolve.ts'
 import { signalJob } from '../../../../../src/domain/act/signal.ts'
 import { undoOnJob } from '../../../../../src/domain/act/undo.ts'
-import { ACT, FINAL } from '../../../../../tools/conformance/store/job-setup.ts'
+import { ACT, FINAL } from '../../../../contracts/store/job/setup.ts'
 import {
   EFFECT,
   type JobsDatabase,

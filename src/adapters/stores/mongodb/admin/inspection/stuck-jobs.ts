@@ -7,7 +7,7 @@
 import { CALL_FAILS_MS } from '../../../../../contracts/store/admin/inspector.ts'
 import { LOOKS_PROVEN } from '../../../../../contracts/store/job/job-store.ts'
 import { controlName } from '../../../../../domain/claim/limits.ts'
-import { keyInPayload } from '../../../../../domain/job/key-in-payload.ts'
+import { keyInPayload } from '../../../../../domain/job/naming/key-in-payload.ts'
 import type { Document } from '../../driver-types.ts'
 import { JOBS, type JobDocument, STEPS, UNACCOUNTED, UNACCOUNTED_FORMAT, UNFINISHED } from '../../job/documents.ts'
 import { MongoLimits } from '../../job/limits.ts'

@@ -13,7 +13,7 @@ import {
   type Standstill,
   type StandstillPlace,
 } from '../../../../../contracts/store/admin/inspector.ts'
-import { keyInPayload } from '../../../../../domain/job/key-in-payload.ts'
+import { keyInPayload } from '../../../../../domain/job/naming/key-in-payload.ts'
 import type { Connections } from '../../connection/connection-limiter.ts'
 import type { PgClient, PgResult, PgStatement } from '../../connection/driver-types.ts'
 import { withDataIfAllowed } from '../../connection/restricted-role.ts'
