@@ -30,17 +30,17 @@ export interface Captured {
  *
  * @param live - Takes a successful response of unknown length.
  */
-export function captureResponse(
+export async function captureResponse(
   response: Response,
   limits: BodyLimits,
   passUnstorable: boolean,
   live?: (response: Response) => Promise<Captured>,
-): Captured | Promise<Captured> {
+): Promise<Captured> {
   checkResponse(response)
   const light = captureLight(response, limits.responseBytesMax)
   if (light !== undefined) return light
   const mayStream = response.status < 300 && response.body !== null && !response.headers.has('content-length')
-  return live !== undefined && mayStream ? live(response) : captureStream(response, limits, passUnstorable)
+  return await (live !== undefined && mayStream ? live(response) : captureStream(response, limits, passUnstorable))
 }
 
 function captureLight(response: Response, bytesMax: number): Captured | undefined {

@@ -7,7 +7,6 @@
 import { inOwnWords } from '../../shared/error-name.ts'
 import type { Exchange, GuardAnswer, LiveRouteContext, Raised, RequestBody } from '../exchange.ts'
 import type { Guard } from '../guard.ts'
-import { whenReady } from '../hooks.ts'
 import { SetupError } from '../reports/setup-error.ts'
 import {
   type HeaderList,
@@ -100,7 +99,7 @@ export function guardFetch<Tx, Req>(
         if (facts.stream === undefined) cancelLater(body)
         else readUnsent(body, facts.stream, answering)
       }
-      running = start(context, { bytes, request, discard }).then((response) => {
+      running = start(context, { bytes, request, discard }).then(async (response) => {
         if (response === undefined) {
           guard.policy.warnings.returnedNothing(facts, 'Return a Response')
           throw inOwnWords(new TypeError('The guarded handler returned no Response: it must return a Response'))
@@ -108,10 +107,8 @@ export function guardFetch<Tx, Req>(
         const { stream } = facts
         const follow =
           stream && early && ((own: Response) => (live = new LiveResponse(own, stream, early.resolve)).read())
-        return whenReady(captureResponse(response, guard.policy, passUnstorable, follow), (ready) => {
-          captured = ready
-          return ready.produced
-        })
+        captured = await captureResponse(response, guard.policy, passUnstorable, follow)
+        return captured.produced
       })
       return running
     },

@@ -9,11 +9,17 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import { newAttempt } from '../../domain/operation/operation.ts'
 import { refuseNesting } from '../../domain/transaction/current-work.ts'
 import { OnceError } from '../../shared/errors.ts'
-import type { Exchange } from '../exchange.ts'
+import type { Exchange, RequestBody } from '../exchange.ts'
 import { lentContext } from '../handler/attach-context.ts'
-import { whenReady } from '../hooks.ts'
 import type { Policy } from '../policy.ts'
-import { asSetupError, type Intent, operationOf } from '../request/operation-identity.ts'
+import {
+  asSetupError,
+  fingerprintOfRequest,
+  type Intent,
+  operationOf,
+  secretsOfRoute,
+} from '../request/operation-identity.ts'
+import { partitionOf } from '../request/store-partition.ts'
 import { routesOf } from '../routes/in-process-registry.ts'
 import type { References } from '../routes/operation-url-references.ts'
 
@@ -22,13 +28,24 @@ interface RouteAttempt {
   readonly references: References
 }
 
-/** Returns a promise only if it has to ask the store: for the first requests of a route, or if the route has former names. */
-export function newRouteAttempt<Tx, Req>(
+export function intentOf<Req>(
+  engine: Engine<unknown>,
+  policy: Policy<Req>,
+  exchange: Exchange<unknown, Req>,
+  { tenant, key, body }: Pick<Intent, 'tenant' | 'key'> & { readonly body: RequestBody },
+): Intent {
+  const print = fingerprintOfRequest(policy, exchange, body, engine.secrets !== undefined)
+  const fingerprint = { ...print, key, secrets: secretsOfRoute(engine, policy) }
+  return { tenant, key, fingerprint, partition: partitionOf(policy, exchange, body) }
+}
+
+/** Asks the store only for the first requests of a route, and if the route has former names. */
+export async function newRouteAttempt<Tx, Req>(
   engine: Engine<Tx>,
   policy: Policy<Req>,
   exchange: Exchange<Tx, Req>,
   { tenant, key, fingerprint, partition }: Intent,
-): RouteAttempt | Promise<RouteAttempt> {
+): Promise<RouteAttempt> {
   refuseGuardInWork()
   const attemptUnder = (route: string | undefined): Attempt => {
     const scope = route === undefined ? tenant : [...tenant, route]
@@ -39,18 +56,16 @@ export function newRouteAttempt<Tx, Req>(
     }
   }
   const routes = routesOf(engine)
-  const named = policy.uniqueWithin === 'tenant' ? undefined : routes.nameOf(operationOf(policy, exchange), policy)
-  return whenReady(named, (route) =>
-    whenReady(routes.references(), (references) => {
-      const attempt = attemptUnder(route?.name)
-      // A guard with `mode: 'run'` has no transaction, so only its context shows it.
-      const outer = lentContext(exchange.request)
-      if (outer !== undefined && outer.operationRef === references.of(attempt.id)) throw guardedTwice()
-      if (route === undefined || route.former.length === 0) return { attempt, references }
-      const candidates = [attempt, ...route.former.map(attemptUnder)]
-      return firstRecorded(engine, candidates).then((recorded) => ({ attempt: recorded ?? attempt, references }))
-    }),
-  )
+  const route =
+    policy.uniqueWithin === 'tenant' ? undefined : await routes.nameOf(operationOf(policy, exchange), policy)
+  const references = await routes.references()
+  const attempt = attemptUnder(route?.name)
+  // A guard with `mode: 'run'` has no transaction, so only its context shows it.
+  const outer = lentContext(exchange.request)
+  if (outer !== undefined && outer.operationRef === references.of(attempt.id)) throw guardedTwice()
+  if (route === undefined || route.former.length === 0) return { attempt, references }
+  const recorded = await firstRecorded(engine, [attempt, ...route.former.map(attemptUnder)])
+  return { attempt: recorded ?? attempt, references }
 }
 
 /** Inside its own work a second guard would find the operation busy, and that answer would be stored. */

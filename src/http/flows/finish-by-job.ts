@@ -46,13 +46,7 @@ export class RouteFinish<Tx, Req> {
     this.#rules = { retentionMs, response: { status, keepMs, restricted: policy.authorizeReplay && true } }
   }
 
-  /** Returns a promise only if the route names a job. */
-  wanted(
-    exchange: Exchange<Tx, Req>,
-    attempt: Attempt,
-    key: string,
-    body: RequestBody,
-  ): RequestedJob | Promise<RequestedJob> {
+  async wanted(exchange: Exchange<Tx, Req>, attempt: Attempt, key: string, body: RequestBody): Promise<RequestedJob> {
     const { finish, ring } = this.#policy
     const wanted = (kind: string | null, payload?: unknown): RequestedJob => ({
       attempt,
@@ -62,14 +56,15 @@ export class RouteFinish<Tx, Req> {
     })
     if (finish === undefined) return wanted(null)
     const form = this.#policy.form && comparedForm(exchange, body, this.#policy.keyField)
-    return this.#payload(finish, exchange, form?.body ?? body).then(
-      (payload) => wanted(finishingKind(finish.job.name), payload),
-      (error: unknown) => {
-        // The body may simply be invalid, and then the handler's 400 is the right response.
-        this.#report(routeOf(this.#policy, exchange), error)
-        return wanted(null)
-      },
-    )
+    let payload: unknown
+    try {
+      payload = await this.#payload(finish, exchange, form?.body ?? body)
+    } catch (error) {
+      // The body may simply be invalid, and then the handler's 400 is the right response.
+      this.#report(routeOf(this.#policy, exchange), error)
+      return wanted(null)
+    }
+    return wanted(finishingKind(finish.job.name), payload)
   }
 
   /** Called after a failed request. If the application runs no worker at all, only the route can notice. */

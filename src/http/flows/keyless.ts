@@ -13,7 +13,7 @@ import { runKeyless } from '../../domain/operation/keyless-transaction.ts'
 import type { LiveWorkContext } from '../../domain/transaction/context.ts'
 import { noteRoute, type WorkInTransaction } from '../../domain/transaction/current-work.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
-import { type Exchange, type GuardAnswer, instead, type RequestBody, UNRECORDED } from '../exchange.ts'
+import { type Exchange, GONE, type GuardAnswer, instead, type RequestBody, UNRECORDED } from '../exchange.ts'
 import { AtomicContext } from '../handler/atomic-context.ts'
 import { awaitLateWrites, reportLostCount, reportUnprotectedWrites } from '../handler/unprotected-writes.ts'
 import type { Policy } from '../policy.ts'
@@ -55,28 +55,27 @@ export class KeylessFlow<Tx, Req> {
     const tenant = await tenantIfAny(policy, exchange)
     if (this.#doubleSubmits !== undefined) {
       const intent = await doubleSubmitIntent(this.#engine, policy, exchange, tenant)
-      if (intent === 'gone') return { kind: 'gone' }
+      if (intent === 'gone') return GONE
       if (intent !== undefined) return await this.#runRecorded(this.#doubleSubmits, exchange, intent)
     }
     // The body has to arrive before the transaction opens, or a few slow callers would hold all connections.
     const body = await exchange.peekBody(policy.bodyBytesMax).catch(() => undefined)
-    if (body === 'gone') return { kind: 'gone' }
+    if (body === 'gone') return GONE
     // Otherwise a caller could pad its body to hide the names in it.
     if (body === 'too-large' && policy.serializeBy !== undefined) return instead(tooLargeProblem(policy))
     const read = body === 'too-large' ? undefined : body
     const partition = partitionOf(policy, exchange, read)
     this.#slowRequests.awaitsDatabase(exchange)
-    const share = this.#tenantLimit.enter(tenant ?? [''], policy.inProgressMax)
     try {
-      return await this.#runUnrecorded(exchange, partition, read)
+      return await this.#tenantLimit.within(tenant ?? [''], policy.inProgressMax, undefined, () =>
+        this.#runUnrecorded(exchange, partition, read),
+      )
     } catch (error) {
       if (!isOnceError(error, 'COMMIT_UNRESOLVED')) throw error
       const hint = 'A retry would run again, so check whether the request took effect.'
       const message = 'The database did not confirm the commit of a request without a key'
       policy.warnings.failed(new OnceError('COMMIT_UNRESOLVED', message, { cause: error, hint }), exchange)
       return instead(unresolvedWithoutKey(policy.problems))
-    } finally {
-      this.#tenantLimit.leave(share)
     }
   }
 
@@ -88,12 +87,9 @@ export class KeylessFlow<Tx, Req> {
     this.#slowRequests.awaitsDatabase(exchange)
     const { attempt, references } = await newRouteAttempt(this.#engine, this.#policy, exchange, intent)
     exchange.call?.about(attempt, undefined)
-    const share = this.#tenantLimit.enter(intent.tenant, this.#policy.inProgressMax, attempt.id)
-    try {
-      return await flow.answer(exchange, attempt, undefined, references, intent.body)
-    } finally {
-      this.#tenantLimit.leave(share)
-    }
+    return await this.#tenantLimit.within(intent.tenant, this.#policy.inProgressMax, attempt.id, () =>
+      flow.answer(exchange, attempt, undefined, references, intent.body),
+    )
   }
 
   async #runUnrecorded(

@@ -17,13 +17,13 @@ import { awaitHook } from '../hooks.ts'
 import type { Policy } from '../policy.ts'
 import { InvalidBody } from '../reports/setup-error.ts'
 import { doubleSubmitIntent, doubleSubmitPolicy } from '../request/double-submit.ts'
-import type { ParsedKey } from '../request/key.ts'
 import { fingerprintOfRequest, type Intent, operationOf, tenantIfAny, tenantOf } from '../request/operation-identity.ts'
+import { peekKey } from '../request/read-key.ts'
 import { weaknessOfSent } from '../request/weak-key.ts'
 import { isStoredStatus } from '../response/commit-decision.ts'
 import { PLAIN_CODES } from '../response/problem.ts'
 import { type HeaderList, headerOf, isEventStream } from '../response/response.ts'
-import { countRefusal, reportCount } from '../routes/key-adoption-counts.ts'
+import { countRefusal, countRequest, reportCount } from '../routes/key-adoption-counts.ts'
 
 /** Operations that one process remembers; the oldest is forgotten first. */
 const OBSERVED_MAX = 50_000
@@ -54,11 +54,9 @@ export class Observer<Req> {
   }
 
   /** Always lets the handler run. */
-  async observe(
-    exchange: Exchange<unknown, Req>,
-    counts: NamedCounts,
-    { key, error }: ParsedKey,
-  ): Promise<GuardAnswer> {
+  async observe(exchange: Exchange<unknown, Req>): Promise<GuardAnswer> {
+    const { key, error } = await peekKey(this.#policy, exchange)
+    const counts = countRequest(this.#engine, this.#policy, exchange, error !== 'missing')
     try {
       if (key !== undefined) return await this.#withKey(exchange, counts, key)
       if (error !== 'missing') return this.#wouldRefuse(counts, 'IDEMPOTENCY_KEY_INVALID')

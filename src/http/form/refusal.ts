@@ -39,9 +39,9 @@ export function wantsPage({ form }: Policy<never>, { headers }: Head): boolean {
   return accepted.includes('text/html') || !accepted.includes('json')
 }
 
-/** Our page without a form. It is final only if the form could not be read. */
+/** Our page for a form that could not be read, and so cannot be offered again. */
 export function plainPage(problem: ProblemResponse): Instead {
-  return { ...answerOf(problem, pageOf(problem.facts, undefined), POLICY), forPage: problem }
+  return answerOf(problem, pageOf(problem.facts, undefined), POLICY)
 }
 
 /** Does not reject: if the route's page fails, the person gets ours. */

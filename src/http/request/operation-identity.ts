@@ -5,9 +5,11 @@
  */
 
 import { isUtf8 } from 'node:buffer'
+import type { Attempt } from '../../contracts/store/operation/operation-store.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { type ScopeInput, scopeParts } from '../../domain/operation/identity.ts'
 import { isScopeMissing, missingInScope } from '../../domain/operation/missing-value.ts'
+import { isUnfinished } from '../../domain/operation/weak-key.ts'
 import { withDerivedSecrets } from '../../encryption/derived-secrets.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { isFaultOfValue } from '../../fingerprint/canonical-value.ts'
@@ -63,12 +65,12 @@ export function isMissing(tenant: ScopeInput | null | undefined): boolean {
 /**
  * The parts of the tenant that the route's `scope` has returned.
  *
- * @param mayGoOn - A missing value in a part is left to the caller, which may continue stored work.
+ * @param mayBeMissing - A missing value in a part is left to the caller, which may continue stored work.
  */
 export function tenantOf(
   { where, weakKeys }: Pick<Policy<unknown>, 'where' | 'weakKeys'>,
   tenant: ScopeInput,
-  mayGoOn = false,
+  { mayBeMissing = false }: { readonly mayBeMissing?: boolean } = {},
 ): readonly string[] {
   if (isMissing(tenant)) {
     throw new SetupError(
@@ -79,7 +81,7 @@ export function tenantOf(
   }
   try {
     const parts = scopeParts(tenant)
-    if (!mayGoOn && parts.some((part) => isScopeMissing(part, weakKeys))) throw missingInScope()
+    if (!mayBeMissing && parts.some((part) => isScopeMissing(part, weakKeys))) throw missingInScope()
     return parts
   } catch (error) {
     throw asSetupError(where, error)
@@ -96,6 +98,21 @@ export async function tenantIfAny<Req>(
   } catch {
     return undefined
   }
+}
+
+/**
+ * Refuses a tenant such as `user-undefined`, which all such callers would share. An operation of `mode: 'run'` that is stored
+ * under it already may finish.
+ */
+export async function refuseMissingTenant(
+  engine: Engine<unknown>,
+  policy: Policy<never>,
+  tenant: readonly string[],
+  attempt: Attempt,
+): Promise<void> {
+  if (!tenant.some((part) => isScopeMissing(part, policy.weakKeys))) return
+  if (policy.run === undefined || !(await isUnfinished(engine, attempt)))
+    throw asSetupError(policy.where, missingInScope())
 }
 
 /** @param hasDigests - The record will have digests of the members. */

@@ -22,27 +22,31 @@ export class TenantLimit {
   }
 
   /**
-   * Returns the argument for `leave`, which has to follow.
+   * Counts `run` among the tenant's requests until it has ended.
    *
    * @param id - Of the operation, if the request has one.
    * @throws {OnceError} TOO_BUSY
    */
-  enter(parts: readonly string[], inProgressMax: number, id?: string): string | undefined {
-    if (id !== undefined && this.#inFlight.get(id) !== undefined) return undefined
+  async within<T>(
+    parts: readonly string[],
+    inProgressMax: number,
+    id: string | undefined,
+    run: () => Promise<T>,
+  ): Promise<T> {
+    if (id !== undefined && this.#inFlight.get(id) !== undefined) return await run()
     const tenant = parts.length === 1 ? (parts[0] ?? '') : JSON.stringify(parts)
     const count = this.#inProgress.get(tenant) ?? 0
     if (count >= inProgressMax) {
       throw new OnceError('TOO_BUSY', `${count} operations of this tenant are already in progress (inProgressMax)`)
     }
     this.#inProgress.set(tenant, count + 1)
-    return tenant
-  }
-
-  leave(tenant: string | undefined): void {
-    if (tenant === undefined) return
-    const count = this.#inProgress.get(tenant) ?? 0
-    if (count > 1) this.#inProgress.set(tenant, count - 1)
-    else this.#inProgress.delete(tenant)
+    try {
+      return await run()
+    } finally {
+      const left = (this.#inProgress.get(tenant) ?? 0) - 1
+      if (left > 0) this.#inProgress.set(tenant, left)
+      else this.#inProgress.delete(tenant)
+    }
   }
 }
 

@@ -7,8 +7,9 @@
 import { Suspended } from '../../domain/effect/suspended.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { ERRORS, type ErrorCode, isOnceError, OnceError } from '../../shared/errors.ts'
+import type { Exchange, GuardAnswer } from '../exchange.ts'
 import { OUTAGE_CODES } from '../reports/outage.ts'
-import type { Produced } from './response.ts'
+import { isProblem } from './problem.ts'
 
 const STORE_CODES: readonly ErrorCode[] = [...OUTAGE_CODES, 'COMMIT_UNRESOLVED', 'TOO_BUSY']
 const CAUSES_DEPTH_MAX = 4
@@ -35,12 +36,17 @@ export function isConsequence(engine: Engine<unknown>, error: unknown, depth = 0
 }
 
 /**
- * The error for a response that quotes an error of the store. Error handlers, such as the default one of Fastify, copy the
- * message into the body, and middleware never sees the error itself.
+ * Throws the error of the store that the handler's 5xx response quotes, so that the caller gets the refusal for it. Error handlers,
+ * such as the default one of Fastify, copy the message into the body, and middleware never sees the error itself.
  */
-export function quotedStoreError(produced: Produced): OnceError | undefined {
-  if (produced.kind !== 'whole' || produced.response.status < 500) return undefined
+export function throwQuotedStoreError(
+  exchange: Pick<Exchange<unknown, unknown>, 'produced'>,
+  answer: GuardAnswer,
+): void {
+  if (answer.kind === 'instead' && (answer.response.status < 500 || isProblem(answer.response))) return
+  const produced = exchange.produced?.()
+  if (produced?.kind !== 'whole' || produced.response.status < 500) return
   const text = Buffer.from(produced.response.body).toString('utf8')
   const code = STORE_CODES.find((one) => text.includes(` [${one}]`))
-  return code && new OnceError(code, `A handler failed. ${ERRORS[code].when}`, { cause: new Error(text) })
+  if (code) throw new OnceError(code, `A handler failed. ${ERRORS[code].when}`, { cause: new Error(text) })
 }

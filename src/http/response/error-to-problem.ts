@@ -66,13 +66,6 @@ export function invalidKeyProblem({ problems }: Policy<never>, reason: KeyError)
   return problemOf(error, problems, { members: { reason: reason.replaceAll('_', '-') } })
 }
 
-/** Throws every other error again. */
-export function weakKeyProblem({ problems }: Policy<never>, error: unknown): ProblemResponse {
-  if (!isOnceError(error, 'IDEMPOTENCY_KEY_INVALID')) throw error
-  const detail = 'The key is too easy to repeat by accident. Send a new random UUID for each intent.'
-  return problemOf(error, problems, { detail, members: { reason: 'weak' } })
-}
-
 function conflicted(cause: unknown): OnceError {
   const message = 'The transaction was rolled back by a deadlock or a serialization failure'
   return withReason(

@@ -21,24 +21,20 @@ export const ROUTES_MAX = 10_000
 
 export class RouteNames {
   readonly #engine: Pick<Engine<unknown>, 'store'>
-  readonly #known: Map<string, RouteName | Promise<RouteName>> = new Map()
+  readonly #known: Map<string, Promise<RouteName>> = new Map()
 
   constructor(engine: Pick<Engine<unknown>, 'store'>) {
     this.#engine = engine
   }
 
-  /** A promise only until the name is known. */
-  of(operation: string): RouteName | Promise<RouteName> {
+  of(operation: string): Promise<RouteName> {
     const known = this.#known.get(operation)
     if (known !== undefined) return known
     const hasRoom = this.#known.size < ROUTES_MAX
     const reading = this.#read(operation, hasRoom)
     if (!hasRoom) return reading
     this.#known.set(operation, reading)
-    reading.then(
-      (name) => this.#known.set(operation, name),
-      () => this.#known.delete(operation),
-    )
+    reading.catch(() => this.#known.delete(operation))
     return reading
   }
 

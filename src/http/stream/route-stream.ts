@@ -39,11 +39,11 @@ export async function runStreamed<Tx, Req>(
   const steps = new StepBytes(held, body, rows, policy.keepResponse ? policy.streamBytesMax : -1)
   body.writers = steps
   body.onStream = () => {
-    held.timeoutMs = policy.streamTimeoutMs
+    held.raiseTimeout(policy.streamTimeoutMs)
     exchange.watch?.end()
   }
   exchange.stream = body
-  held.output = steps
+  held.openOutput(steps)
   if (attempt.hasOutput) await rows.read()
   try {
     return judged(await run(), body, steps, exchange.uncaught?.())
