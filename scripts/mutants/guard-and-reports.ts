@@ -28,7 +28,7 @@ export const guardAndReportMutants: readonly Mutant[] = [
   ...inFile('src/adapters/stores/postgres/job/claims.ts', {
     'worker-forgets-the-starter': ["row['started_by'] as string | null", 'null', REPORTS, ONLY_RUN],
   }),
-  ...inFile('src/domain/effect/perform.ts', {
+  ...inFile('src/domain/effect/open-effect.ts', {
     'due-payout-is-spared': [" && (delivery === 'keyed' || !showsMoney(stored.facts))", '', REPORTS, ONLY_RUN],
   }),
 ]

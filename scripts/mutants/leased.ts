@@ -260,22 +260,26 @@ export const leasedMutants: readonly Mutant[] = [
       'I5, I11: an owner that finds itself replaced when it stores its answer has the answer stored as proof',
     ],
   }),
-  ...inFile('src/domain/effect/perform.ts', {
+  ...inFile('src/domain/effect/intent.ts', {
     'changed-own-key-is-sent': [
       'const known = resumed(effect, state,',
       'const known = resumed({ ...effect, providerKey: key ?? effect.providerKey }, state,',
       'test/domain/effect/custom-key.test.ts',
       'memory R16, I10: with keyed, a key that changes between attempts is reported, and the first one is sent again',
     ],
+  }),
+  ...inFile('src/domain/effect/attempts.ts', {
     'key-made-anew-for-each-attempt': [
       'const call = { idempotencyKey: known.providerKey,',
-      'const call = { idempotencyKey: this.#keyOf(known.attempts),',
+      'const call = { idempotencyKey: this.#effect.keyOf(known.attempts),',
       'test/domain/job/run-memory.test.ts',
       'R16, I10: a keyed effect whose answer was lost is charged once',
     ],
+  }),
+  ...inFile('src/domain/effect/reconcile.ts', {
     'look-believed-against-the-provider': [
-      'if (known.looks === LOOKS_REFUTED) {',
-      'if (known.looks === LOOKS_REFUTED) known = { ...known, looks: 0 }\nif (false) {',
+      'if (known.looks === LOOKS_REFUTED) return',
+      'if (known.looks === LOOKS_REFUTED) known = { ...known, looks: 0 }\nif (false) return',
       'test/domain/job/contradictions.test.ts',
       'I11: an effect that the provider calls applied is not repeated because a look does not find it',
     ],
@@ -304,7 +308,7 @@ export const leasedMutants: readonly Mutant[] = [
       'I10: changes that an attempt makes to its request are not sent by the next attempt',
     ],
   }),
-  ...inFile('src/domain/job/owner/attempt.ts', {
+  ...inFile('src/domain/job/owner/run-handler.ts', {
     'steps-left-running-forgotten': [
       'if (!run.isIdle) await',
       'if (false) await',

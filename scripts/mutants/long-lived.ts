@@ -24,13 +24,15 @@ export const longLivedMutants: readonly Mutant[] = [
   ...inFile('src/domain/effect/changed-request.ts', {
     'changed-payment-passes': [' && !isPaymentProfile(profile)', '', TEST, 'a changed call to a payment provider'],
   }),
-  ...inFile('src/domain/job/owner/attempt.ts', {
+  ...inFile('src/domain/job/owner/restore-run.ts', {
     'listed-handler-goes-on': [
-      'finishes || this.#handlerCount > 1 ||',
+      'finishes || handlerCountOf(attempt) > 1 ||',
       'finishes ||',
       TEST,
       'a renamed charge without',
     ],
-    'caught-refusal-rejects': ['this.#handlerCount === 1', 'true', TEST, 'only the second handler catches'],
+  }),
+  ...inFile('src/domain/job/owner/run-handler.ts', {
+    'caught-refusal-rejects': ['handlerCountOf(this.#attempt) === 1', 'true', TEST, 'only the second handler catches'],
   }),
 ]

@@ -14,7 +14,8 @@ import { type EffectPort, untilAnswered } from './step-writes.ts'
 /** Gives the lease its window, and returns the steps of the handler. */
 export function takeLostWindow(held: HeldLease, rows: readonly StepRecord[]): readonly StepRecord[] {
   const memo = rows.find(({ name }) => name === RESTORED_STEP)
-  held.lostWindow = memo?.result ? (JSON.parse(memo.result) as LostWindow) : undefined
+  if (memo?.result) held.beginDoubt(JSON.parse(memo.result) as LostWindow)
+  else held.endDoubt()
   return memo === undefined ? rows : rows.filter((row) => row !== memo)
 }
 
@@ -33,5 +34,5 @@ export function withoutOtherKeys(steps: readonly StepRecord[]): readonly StepRec
 export async function endDoubtAfter(port: EffectPort, { name, result }: StepRecord): Promise<void> {
   const slept = { name, untilAgeMs: Number(result) }
   const answer = await untilAnswered(port, async () => await port.store.endDoubt?.(port.held.lease, slept))
-  if (answer === 'ended') port.held.lostWindow = undefined
+  if (answer === 'ended') port.held.endDoubt()
 }

@@ -67,7 +67,7 @@ export class RetryPolicy {
       await gate?.takeTurn()
       return await this.wait(Math.max(waitMs, turnMs))
     }
-    if (this.#paid !== undefined) (held.paid ??= []).push(this.#paid)
+    if (this.#paid !== undefined) held.notes.mayBeBilled(this.#paid)
     const facts = { cause: call.error, isOutage, atReceiver: call.receivers === 'one' }
     throw new Suspended(name, 'processing', waitMs, failureReason(call), facts)
   }

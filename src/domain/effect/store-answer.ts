@@ -103,8 +103,7 @@ export class Answers<Request, Result> {
       held.saved(unsaved)
     }
     held.written?.changing(name, change)
-    held.hasAdvanced = true
-    held.unsaved = unsaved
+    held.saveWithNextWrite(unsaved)
     return result.give()
   }
 

@@ -43,6 +43,10 @@ export class WrittenSteps {
   readonly #large: Map<string, number> = new Map()
   #largeLength = 0
 
+  inherit(rows: readonly StepRecord[]): void {
+    this.inherited = rows
+  }
+
   /** A release was not confirmed, so the steps are compared when the attempt has ended. */
   doubt(): void {
     this.mayBeLost = true

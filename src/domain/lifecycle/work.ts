@@ -12,7 +12,7 @@ import { processWide } from '../../shared/process-wide.ts'
 import { definedTwice, workerOfAllKinds } from '../job/worker/all-kinds.ts'
 import { definitionsOf } from '../job/worker/definitions.ts'
 import { WORK_OPTIONS, type WorkerSettings, type WorkOptions } from '../job/worker/options.ts'
-import type { Worker } from '../job/worker/worker.ts'
+import type { Worker } from '../job/worker/worker-type.ts'
 import type { Engine } from '../operation/engine.ts'
 import { type DefinedSchedule, schedulesOf } from '../schedule/defined-schedule.ts'
 

@@ -155,7 +155,7 @@ class RunningListeners<Tx> implements WithoutDisposal<Listeners> {
 
   #ownState(): string {
     const waits = ({ consumer, worker }: ListenerParts<Tx>) =>
-      consumer.health().state === 'paused' || worker?.health().reason !== undefined
+      consumer.health().state === 'paused' || worker?.health().state === 'storeUnavailable'
     return this.#listeners.some(waits) ? 'storeUnavailable' : this.relay.state().state
   }
 

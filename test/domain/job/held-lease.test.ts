@@ -9,9 +9,8 @@ const LEASE = { id: '00000000-0000-4000-8000-000000000000', token: '11111111-111
 
 test('I5, SC7: an owner that was held up past its lease notices before it does anything else', () => {
   let told = 0
-  const held = new HeldLease(LEASE, 1_000, performance.now() - 1_001, () => {
-    told += 1
-  })
+  const held = new HeldLease(LEASE, 1_000, performance.now() - 1_001)
+  held.listen(() => (told += 1))
   expect(held.signal.aborted).toBe(false)
   expect(() => held.check()).toThrow(expect.objectContaining({ code: 'LEASE_LOST' }))
   expect(held.signal.aborted).toBe(true)

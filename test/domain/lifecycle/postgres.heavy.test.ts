@@ -39,8 +39,9 @@ test('without its database a process is not ready and a worker is not running, a
   await eventually('ready', isReady)
   proxy.refuse()
   proxy.cut()
-  await expect.poll(() => worker.health(), LONG).toMatchObject({ state: 'idle', reason: 'STORE_UNAVAILABLE' })
-  await worker.start()
+  await expect
+    .poll(() => worker.health(), LONG)
+    .toMatchObject({ state: 'storeUnavailable', reason: 'STORE_UNAVAILABLE' })
   await expect
     .poll(() => once.health(), LONG)
     .toEqual({

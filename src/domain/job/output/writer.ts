@@ -25,12 +25,12 @@ const LATEST_LENGTH_MAX = 500
 const NO_VALUES: OutputTotals['handler'] = [0, '']
 
 export function writerOf(port: EffectPort): OutputWriter {
-  return (port.held.output ??= new OutputWriter(port, [])) as OutputWriter
+  return (port.held.output as OutputWriter | undefined) ?? port.held.openOutput(new OutputWriter(port, []))
 }
 
 /** Call it before each run of a job's handler. @param rows - The stored steps, with the last row of output. */
 export function resumeOutput(port: EffectPort, rows: readonly StepRecord[]): void {
-  if (rows.some(isOutput)) port.held.output ??= new OutputWriter(port, rows)
+  if (port.held.output === undefined && rows.some(isOutput)) port.held.openOutput(new OutputWriter(port, rows))
   if (port.held.output instanceof OutputWriter) port.held.output.handlerBegins()
 }
 

@@ -41,7 +41,7 @@ export async function replayCancelled<Tx>(
 async function cutShort<Tx>(run: OpRun<Tx>, handle: () => unknown): Promise<unknown> {
   const ofLease = run.op.signal
   const passed = new AbortController()
-  run.ownSignal = AbortSignal.any([ofLease, passed.signal])
+  run.abortHandlerOn(passed.signal)
   let timer: NodeJS.Timeout | undefined
   let looks = 0
   const leftBehind = new Promise<void>((leave) => {

@@ -11,18 +11,20 @@ import { carriersOfTrace } from '../../../shared/events/stored-trace.ts'
 import { isGivenBack } from '../../lease/release-without-failure.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { LeftToCaller } from '../../operation/unfinished-request-data.ts'
+import type { LeaseSettings } from '../options.ts'
 import type { Attempted, Claimed } from './claimed.ts'
 import { followsEndedLease } from './detect-takeover.ts'
 import { attemptNumber } from './failure-count.ts'
 import { Stopping } from './lease-release-errors.ts'
 
-/** Runs the attempt of a defined kind as an activity. */
-export async function runAsActivity<Tx>(
+/** Reports the attempt of a defined kind as an event and a span, if the application has subscribed to events. */
+export async function reportingAttempt<Tx>(
   { store, reporter }: Engine<Tx>,
   claimed: Claimed,
-  kind: string,
+  { eventName: kind }: LeaseSettings,
   run: () => Promise<Attempted>,
 ): Promise<Attempted> {
+  if (kind === undefined || !reporter.events.isHeard) return await run()
   const { attempt, job, lease, key } = claimed
   const facts = {
     id: lease.id,

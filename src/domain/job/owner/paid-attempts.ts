@@ -24,11 +24,11 @@ export async function paidAttemptsOf(
 ): Promise<PaidAttempts | undefined> {
   // The handler's time limit ends the attempt a moment before the call that it has aborted.
   if (hasReason(held.stopped, 'timedOut')) await nextTurn()
-  if (held.paid === undefined) return undefined
+  if (held.notes.paid === undefined) return undefined
   const history = held.lease.fence === 1n ? [] : await jobs.history(held.lease.id).catch(() => [])
   const recent = history.slice(history.findLastIndex(({ event }) => event === 'redriven') + 1)
   const before = (name: string) => recent.reduce((count, { detail }) => paidCountIn(detail, name) ?? count, 0)
-  return held.paid
+  return held.notes.paid
     .map((own) => ({ ...own, count: own.count + before(own.name) }))
     .reduce((most, one) => (one.count > most.count ? one : most))
 }

@@ -40,7 +40,7 @@ export function parksHandler(error: EffectRefused, { history }: Run, settings: L
 /** Further attempts would only replay the refusal. A refusal never parks a finishing job, because that would lock its caller out. */
 export function releaseAfterRefusal(error: EffectRefused, settings: LeaseSettings, held: HeldLease): Release {
   const own = error.isGivenUp ? givenUpReason(storedNameOf(error), error.refusal.codes[1]) : reasonOf(error, settings)
-  const { compensatedFailure } = held
+  const { compensatedFailure } = held.notes
   const reason = compensatedFailure === undefined ? own : stored(compensatedFailureReason(compensatedFailure, own))
   const state = settings.finishes === true && !error.isGivenUp ? 'processing' : 'parked'
   return { state, dueInMs: null, failed: true, reason }

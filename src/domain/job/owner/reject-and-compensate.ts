@@ -79,7 +79,7 @@ export async function replayAndReject<Tx>(
     throw thrown === undefined ? error : thrown.error
   }
   const stored = ending instanceof Rejection ? ending.grounds : undefined
-  run.uncaught = thrown?.error ?? run.uncaught
+  run.endedBy(thrown?.error ?? run.uncaught)
   const cause = attempt.isCancelled ? 'cancelled' : causeOf(run)
   return await compensate(attempt, ending, stored ?? { cause, late: [] })
 }
@@ -138,7 +138,6 @@ async function runWorks<Tx>(attempt: Rejecting<Tx>, works: readonly string[], ve
   const { compensation } = run
   const own = rows.filter(({ position }) => position > REJECTION_POSITION)
   const later = attempt.open(new StepHistory(own, run.history.isOrdered, run.history.isShared, run.history))
-  later.unreadPayments = run.unreadPayments
   try {
     await inTime(async () => {
       const ofRound = new Set<string>()

@@ -32,7 +32,7 @@ export async function countedStop<Tx>(
   { reporter, store }: OwnerEngine<Tx>,
 ): Promise<Error> {
   // An import keeps its progress in chunks. That of another job counts too, because a chunk does not know its job.
-  if (held.hasAdvanced || (lastChunks.get(reporter) ?? -1) >= held.startedMs) return stop
+  if (held.notes.hasAdvanced || (lastChunks.get(reporter) ?? -1) >= held.startedMs) return stop
   if (typeof job?.reason !== 'string') return stop
   // A claim returns the reason encrypted.
   const before = (await store.jobs.find(job.id).catch(() => undefined))?.reason ?? ''

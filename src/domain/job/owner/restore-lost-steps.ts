@@ -28,17 +28,17 @@ const PAUSE = { minMs: 50, maxMs: 1_000 }
 const REASON = 'a fail-over lost steps'
 
 /** The end of an attempt, after its lost steps are restored. The caller waits for that only if the store has just refused a write. */
-export function afterLostSteps<Tx>(
+export async function afterLostSteps<Tx>(
   engine: OwnerEngine<Tx>,
   held: HeldLease,
-  written: WrittenSteps,
   ended: Attempted,
   start: NewJob | undefined,
-): Attempted | Promise<Attempted> {
+): Promise<Attempted> {
+  const { written } = held
+  if (written === undefined || written.byName.size === 0) return ended
   const restore = (isAwaited = false) => restoreLostSteps(engine, held, written, start, isAwaited)
   if (ended.kind === 'completed') void ended.saving?.then((saved) => (saved === undefined ? restore() : undefined))
-  else if (ended.kind === 'lost' && performance.now() < held.deadlineMs)
-    return restore(true).then((end) => end ?? ended)
+  else if (ended.kind === 'lost' && performance.now() < held.deadlineMs) return (await restore(true)) ?? ended
   else if (ended.kind === 'lost' || written.mayBeLost) void restore()
   return ended
 }

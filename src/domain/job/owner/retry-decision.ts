@@ -41,11 +41,13 @@ interface Releasing {
 export function decideRetry(cause: unknown, releasing: Releasing): Release {
   if (cause instanceof Waiting) return cause.release
   // After a compensation even an outage parks the operation, because its next attempt could only end in the same way.
-  const release = releasing.held.compensatedFailure === undefined ? withoutFailure(cause, releasing) : undefined
+  const release = releasing.held.notes.compensatedFailure === undefined ? withoutFailure(cause, releasing) : undefined
   if (release === undefined) return withPaid(afterFailure(cause, releasing), releasing.paid)
   // The time that a person takes is no wait for a provider.
   const endsWait = release.dueInMs === null && excusedOf(releasing.job).waitedMs !== null
-  return releasing.held.hasAdvanced || endsWait ? { ...release, count: countAfterProgress(releasing.job) } : release
+  return releasing.held.notes.hasAdvanced || endsWait
+    ? { ...release, count: countAfterProgress(releasing.job) }
+    : release
 }
 
 function withoutFailure(cause: unknown, { job, settings, reporter }: Releasing): Release | undefined {
@@ -78,7 +80,7 @@ function withPaid(release: Release, paid: PaidAttempts | undefined): Release {
   return { ...release, dueInMs: dueInMs === null ? null : Math.max(dueInMs, pauseAfterPaid(paid)), reason }
 }
 
-function reasonOf(cause: unknown, { finalFailure, compensatedFailure }: HeldLease): string {
+function reasonOf(cause: unknown, { notes: { finalFailure, compensatedFailure } }: HeldLease): string {
   if (compensatedFailure !== undefined) return stored(compensatedFailureReason(compensatedFailure))
   if (finalFailure !== undefined) return stored(finalFailureReason(finalFailure))
   if (cause instanceof MissingDeclaration) return stored(cause.message)
@@ -87,8 +89,13 @@ function reasonOf(cause: unknown, { finalFailure, compensatedFailure }: HeldLeas
 
 function afterFailure(cause: unknown, { job, settings, held }: Releasing): Release {
   const isOutage = cause instanceof Suspended && cause.isOutage && settings.countsWaits !== true
-  const isOverdue = isOutage && !held.hasAdvanced && (excusedOf(job).waitedMs ?? 0) >= WAIT_MAX_MS
-  const count = countAfterFailure(job, held.hasAdvanced, isOutage && !isOverdue, performance.now() - held.startedMs)
+  const isOverdue = isOutage && !held.notes.hasAdvanced && (excusedOf(job).waitedMs ?? 0) >= WAIT_MAX_MS
+  const count = countAfterFailure(
+    job,
+    held.notes.hasAdvanced,
+    isOutage && !isOverdue,
+    performance.now() - held.startedMs,
+  )
   const { failures, excused } = count
   // A caller may have been away for those hours, and parking would lock it out.
   const isWorker = held.pausesMax !== undefined
@@ -96,7 +103,7 @@ function afterFailure(cause: unknown, { job, settings, held }: Releasing): Relea
   // The deploy that adds the declaration should need no redrive.
   const isExhausted = failures >= settings.failuresMax && !(cause instanceof MissingDeclaration)
   const isHopeless = cause instanceof TooManySteps || isUnstorableResult(cause)
-  const isRethrown = (held.finalFailure ?? held.compensatedFailure) !== undefined
+  const isRethrown = (held.notes.finalFailure ?? held.notes.compensatedFailure) !== undefined
   if (isExhausted || isRethrown || ((isOverdue || isHopeless) && isWorker)) {
     // The failures of a finishing job must not lock out the caller, whose own handler may work.
     return { state: settings.finishes === true ? 'processing' : 'parked', dueInMs: null, failed: true, reason, count }

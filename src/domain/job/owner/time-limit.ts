@@ -12,7 +12,7 @@ import type { HeldLease } from '../../lease/lease.ts'
 export function inTime(held: HeldLease, timeoutMs: number, handle: () => unknown): Promise<unknown> {
   return new Promise((resolve, refuse) => {
     const expire = (limitMs: number) => {
-      const { timeoutMs: raisedMs = 0 } = held
+      const raisedMs = held.raisedTimeoutMs
       if (raisedMs > limitMs) timer = setTimeout(expire, raisedMs - limitMs, raisedMs)
       else
         held.stop(

@@ -24,14 +24,10 @@ import { TooManySteps } from './too-many-steps.ts'
 
 export class StepAdmission {
   readonly failures: StepFailures
-  /** Why a step of this attempt is neither done nor refused, even if the handler caught the error. */
-  suspended: Error | undefined
-  /** Thrown by new steps, after the operation is rejected. */
-  halt: Error | undefined
-  /** The handler has ended. */
-  hasEnded = false
-  /** A wait is open, so no other step may start. */
-  isInWait = false
+  #suspended: Error | undefined
+  #halt: Error | undefined
+  #hasEnded = false
+  #isInWait = false
   /** The run (./op-run.ts) whose steps must not be nested. */
   readonly #run: object
   readonly #port: EffectPort
@@ -48,25 +44,65 @@ export class StepAdmission {
     this.failures = new StepFailures(port, history, errors)
   }
 
+  /** Why a step of this attempt is neither done nor refused, even if the handler has caught the error. */
+  get suspended(): Error | undefined {
+    return this.#suspended
+  }
+
+  /** Ends the attempt without an outcome, whatever the handler does next. Returns the first such error. */
+  suspend(error: unknown): Error {
+    return (this.#suspended ??= error as Error)
+  }
+
+  suspendForWait(waiting: Error): void {
+    this.#suspended = waiting
+  }
+
+  /** Thrown by new steps, after the operation is rejected. */
+  get halt(): Error | undefined {
+    return this.#halt
+  }
+
+  haltWith(reason: Error): void {
+    this.#halt ??= reason
+  }
+
+  get hasEnded(): boolean {
+    return this.#hasEnded
+  }
+
+  handlerEnded(): void {
+    this.#hasEnded = true
+  }
+
+  /** No other step may start while a wait is open. */
+  waitBegins(): void {
+    this.#isInWait = true
+  }
+
+  waitEnded(): void {
+    this.#isInWait = false
+  }
+
   start(name: string, type: StepRecord['type']): StartedStep {
-    if (this.hasEnded) throw afterItsEnd()
+    if (this.#hasEnded) throw afterItsEnd()
     refuseNestedStep(this.#run)
-    if (this.isInWait) this.suspended ??= new BesideWait()
+    if (this.#isInWait) this.#suspended ??= new BesideWait()
     this.check()
     let started: StartedStep
     try {
       started = this.#history.start(name, type)
     } catch (error) {
-      if (this.#history.isShared && isOnceError(error)) this.suspended = error
+      if (this.#history.isShared && isOnceError(error)) this.#suspended = error
       // A loop that catches the halt repeats its names without a wait, and must still reach its compensation.
-      if (this.halt !== undefined && error instanceof TypeError) throw this.halt
+      if (this.#halt !== undefined && error instanceof TypeError) throw this.#halt
       // A loop that catches the error of each item would skip the rest.
-      if (error instanceof TooManySteps) this.suspended = error
+      if (error instanceof TooManySteps) this.#suspended = error
       throw error
     }
-    if (this.halt === undefined || started.stored !== undefined) return started
+    if (this.#halt === undefined || started.stored !== undefined) return started
     this.#history.halted(started)
-    throw this.halt
+    throw this.#halt
   }
 
   /** Throws if the attempt must do nothing more. */
@@ -74,7 +110,7 @@ export class StepAdmission {
     this.#held.check()
     this.#held.throwIfStopped()
     // An operation that is to be given back does nothing more, even if its handler caught the error.
-    if (this.suspended !== undefined) throw this.suspended
+    if (this.#suspended !== undefined) throw this.#suspended
   }
 
   mustAdmit(started: StartedStep): boolean {
@@ -106,18 +142,18 @@ export class StepAdmission {
     } catch (error) {
       // A handler of its own steps may catch the refusal, and can then take no other path than the stored one. Another
       // handler must not go on, for example to a second provider.
-      if (history.isShared) this.suspended ??= error as Error
+      if (history.isShared) this.#suspended ??= error as Error
       else this.failures.refused(started, error)
-      throw this.suspended ?? error
+      throw this.#suspended ?? error
     }
     let failure: unknown
     try {
       if (isFailure(stored)) failure = this.failures.repeated(started, stored)
       else if (stored?.state !== 'done' && stored?.state !== 'refused') await this.failures.store()
     } catch (error) {
-      this.suspended ??= error as Error
+      this.#suspended ??= error as Error
     }
-    if (this.suspended !== undefined) throw this.suspended
+    if (this.#suspended !== undefined) throw this.#suspended
     if (isFailure(stored)) throw failure
   }
 
@@ -127,7 +163,7 @@ export class StepAdmission {
       try {
         started.stored = await readAgain(this.#port, started.name)
       } catch (error) {
-        this.suspended ??= error as Error
+        this.#suspended ??= error as Error
       }
     }
     return (this.#reading = this.#reading?.then(read) ?? read())

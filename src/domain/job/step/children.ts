@@ -64,7 +64,7 @@ export async function startChildren<Tx, Payload, Result>(
       ? { digest: SEEDED + digest, seed: await seedOf(run.engine, port.operationId, op.key, storedName) }
       : { digest },
   )
-  if (list.digest.replace(SEEDED, '') !== digest) throw (admission.suspended ??= otherList(name))
+  if (list.digest.replace(SEEDED, '') !== digest) throw admission.suspend(otherList(name))
   const jobs =
     keyed ?? keysOf(list, payloads).map((key, at) => ({ scope: op.scope, key, payload: payloads[at] as Payload }))
   const children = new StartedChildren(run, { name, kind, settings, options })
@@ -73,7 +73,7 @@ export async function startChildren<Tx, Payload, Result>(
   run.compensation.add(name, () => children.compensate(storedName))
   if (options.mayStay !== true && !run.isHalted) {
     await writeVerdicts(port, new Map([[storedName, 'children']])).catch((error: unknown) => {
-      throw (admission.suspended ??= error as Error)
+      throw admission.suspend(error)
     })
   }
   await children.start(jobs)

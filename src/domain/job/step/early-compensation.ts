@@ -22,7 +22,7 @@ export interface EarlyRun {
   readonly settings: LeaseSettings
   readonly claimed: { readonly job?: JobRecord | undefined }
   readonly history: Pick<StepHistory, 'startedCount' | 'hasStoredSteps' | 'unreached'>
-  readonly admission: { readonly halt: Error | undefined; suspended: Error | undefined }
+  readonly admission: { readonly halt: Error | undefined; suspend(error: unknown): Error }
   readonly compensation: { readonly names: readonly string[] }
   readonly engine: { readonly registry: Pick<Registry, 'compensatingEarly'> }
   readonly op: { readonly version: number }
@@ -36,7 +36,7 @@ export function afterRegistering(run: EarlyRun): void {
   // No early cancel can reach a job with steps any more.
   if (isUndeclared && !run.history.hasStoredSteps) {
     run.engine.registry.compensatingEarly.set(kind, run.op.version)
-    throw (run.admission.suspended ??= missingWhenCancelled(kind))
+    throw run.admission.suspend(missingWhenCancelled(kind))
   }
   if (wasStartedSo(run) && run.compensation.names.length > 1) {
     const rule = "with whenCancelled: 'compensate', a handler calls op.onRejected only once before its first step"
@@ -47,7 +47,7 @@ export function afterRegistering(run: EarlyRun): void {
 
 /** A replay ignores the handler's error if no stored step is left. Here that would end the job without its compensation. */
 export function afterError(run: EarlyRun, error: unknown): void {
-  if (isEarlyReplay(run) && run.compensation.names.length === 0) run.admission.suspended ??= error as Error
+  if (isEarlyReplay(run) && run.compensation.names.length === 0) run.admission.suspend(error)
 }
 
 /** The job has no step, and its handler runs only to register the compensation. */

@@ -125,7 +125,7 @@ export class StepFailures {
     const isBlocked = stored !== undefined || (isOrdered && startedCount > startedBefore)
     if (!isBlocked || unreached !== undefined) return
     if (this.#moneyAt > startedBefore) {
-      this.#port.held.finalFailure = step.name
+      this.#port.held.notes.rethrownAfterMoney(step.name)
       return
     }
     if (await this.#withdraw(failure)) return
@@ -143,7 +143,7 @@ export class StepFailures {
   /** @returns whether the withdrawal waits for a redrive. */
   async #withdraw({ step, startedBefore }: Pick<Failure, 'step' | 'startedBefore'>): Promise<boolean> {
     const isCompensated = this.#changeAt > startedBefore
-    if (isCompensated) this.#port.held.compensatedFailure = step.name
+    if (isCompensated) this.#port.held.notes.rethrownAfterChange(step.name)
     // If the write fails, the next attempt ends in the same way and repeats it.
     await this.#write(step, 'forgotten', isCompensated ? FORGOTTEN.awaitsRedrive : FORGOTTEN.aside).catch(() => {})
     return isCompensated

@@ -9,7 +9,7 @@ import { type DefinedKind, definedKind } from '../kind.ts'
 import { nameOfWorker, workerOf } from './create-worker.ts'
 import { definitionsOf } from './definitions.ts'
 import type { WorkerSettings } from './options.ts'
-import type { Worker } from './worker.ts'
+import type { Worker } from './worker-type.ts'
 
 export function workerOfAllKinds<Tx>(engine: Engine<Tx>, settings: WorkerSettings): Worker {
   const { registry } = engine
