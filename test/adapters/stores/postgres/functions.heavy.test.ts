@@ -138,11 +138,11 @@ test('grants and revokes of 0.6.0 stay, and a role that only reads the versions 
     grant select on effectively_once.migration to ${role.name};
     alter default privileges revoke execute on functions from public;
     revoke execute on all functions in schema effectively_once from public;
-    grant execute on function effectively_once.lift_sequences, effectively_once.inbox_claim_due to ${role.name}`)
+    grant execute on function effectively_once.lift_sequences, effectively_once.cluster_id to ${role.name}`)
   const executable = `select proname::text from pg_proc
     where pronamespace = 'effectively_once'::regnamespace and has_function_privilege('${role.name}', oid, 'execute') order by 1`
   await migrate(pool)
-  expect(await column(executable)).toEqual(['inbox_claim_due', 'lift_sequences'])
+  expect(await column(executable)).toEqual(['cluster_id', 'lift_sequences'])
   await checkSchema(role.pool)
   expect(await migrate(role.pool)).not.toHaveProperty('functions')
   await expect(runMigrations(role.pool, FILES, {}, later(1))).rejects.toMatchObject({

@@ -26,6 +26,7 @@ beforeAll(async () => {
     create function functions.clock_timestamp() returns timestamptz language sql as $$ select 'epoch'::timestamptz $$;
     create function functions.set_config(text, text, boolean) returns text language plpgsql as $$ begin raise 'used'; end $$;
     create aggregate functions.max(timestamptz) (sfunc = timestamptz_smaller, stype = timestamptz, initcond = 'epoch');
+    create aggregate functions.count(*) (sfunc = int8inc, stype = bigint, initcond = '1000');
     create table functions.operation (id int);
     create schema operators;
     create operator operators.= (leftarg = uuid, rightarg = uuid, function = uuid_ne);

@@ -1,6 +1,6 @@
 -- Shared bodies: the waiting rows of a large event name one row of inbox_body.
 --
--- Triggers copy and delete the body, so every statement that moves or deletes a waiting row keeps it right, also one of 0.6.0.
+-- Triggers copy and delete the body, so every statement that moves or deletes a waiting row keeps it right.
 -- Statements reach the table only through these functions, and only for rows that name it. So a consumer's role needs no right on it.
 
 -- The start of the transport of such a row: the mark of src/domain/stored/shared-body-mark.ts, and the id of the body. That id is

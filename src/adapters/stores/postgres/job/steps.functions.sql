@@ -87,8 +87,7 @@ begin
 end
 $function$;
 
--- Removes the facts and the hashes when an erasure empties request_hash. The erasure of an older release does not know them,
--- and a later one skips what is erased.
+-- Removes the facts and the hashes when an erasure empties request_hash. No statement of an erasure names these columns.
 create or replace function :schema.step_erase_facts()
   returns trigger
   language plpgsql

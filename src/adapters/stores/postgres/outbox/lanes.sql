@@ -29,16 +29,13 @@ order by lane;
 
 -- name: outbox.acquire
 -- A previous owner that did not release the lane counts as a death. In a copy, the original may have published the rows.
--- Only relays of 0.6.0 read the system identifier.
 update :schema.outbox_lane lane
 set owner = :owner::uuid,
   fence = lane.fence + 1,
   lease_until = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond',
   deaths = lane.deaths + case when lane.owner <> :owner::uuid then 1 else 0 end,
   wanted_by = null,
-  wanted_until = null,
-  system_identifier = coalesce(control.system_identifier, lane.system_identifier)
-from :schema.cluster_id() control (system_identifier)
+  wanted_until = null
 where lane.lane = :lane::smallint and :schema.server_is_checked()
   and (lane.lease_until is null or lane.lease_until < pg_catalog.clock_timestamp())
   and (lane.wanted_by is null or lane.wanted_by = :owner::uuid or lane.wanted_until < pg_catalog.clock_timestamp())

@@ -1,5 +1,5 @@
 // Written by `npm run schema`, which raises the revision if the checksum of the functions has changed.
 export const REVISION = {
-  revision: 15,
-  checksum: 'd35c4db6f791a4e9e703f378e0a8add1758b17ba189d0a5ac1f9e3ac4b10c483',
+  revision: 16,
+  checksum: '4ac36d731de35bb3141bf4277a5ed1ed19a54495ff505fca23f0f0eeb95e7a6e',
 }

@@ -33,7 +33,7 @@ select pg_catalog.version() as version;
 -- prepared: no
 -- The settings under which our statements would mean something else. If `search_path` names a schema before pg_catalog, an
 -- operator or a type of that schema can replace the built-in one, so this statement qualifies both. Other statements qualify
--- only functions, except for `count` in job_write_steps.
+-- only functions.
 with path as (
   select namespace.oid, namespace.nspname
   from pg_catalog.pg_namespace namespace, pg_catalog.current_schemas(true) as names
@@ -54,10 +54,6 @@ select pg_catalog.current_setting('client_encoding') as client_encoding,
       select 'type or table', typname from pg_catalog.pg_type
       where typnamespace operator(pg_catalog.=) path.oid and typname operator(pg_catalog.=)
         any('{bytea,float8,int8,json,jsonb,oid,text,timestamptz,uuid,xid,xid8}'::pg_catalog.name[])
-      union all
-      select 'function', proname from pg_catalog.pg_proc
-      where pronamespace operator(pg_catalog.=) path.oid and proname operator(pg_catalog.=) 'count'
-        and pronargs operator(pg_catalog.=) 0
     ) found
     limit 1
   ) as look_alike;

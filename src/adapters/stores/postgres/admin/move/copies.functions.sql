@@ -150,7 +150,7 @@ exception when lock_not_available or insufficient_privilege or read_only_sql_tra
 end
 $function$;
 
--- An operator's adoption. Returns whether work was waiting for it, also that of a relay of 0.6.0, which looks at its lane.
+-- An operator's adoption. Returns whether work was waiting for it.
 create or replace function :schema.origin_adopt()
   returns boolean
   language plpgsql
@@ -159,8 +159,7 @@ declare
   v_is_copy boolean := :schema.is_copy();
 begin
   perform :schema.origin_write();
-  update :schema.outbox_lane set system_identifier = :schema.cluster_id() where system_identifier <> :schema.cluster_id();
-  return v_is_copy or found;
+  return v_is_copy;
 end
 $function$;
 
