@@ -1,6 +1,6 @@
 /**
  * The names of a listener's message (../inbox/message/erasure-digests.ts), as its job stores them. They take the place of the digests of
- * the payload's members, which live exactly as long as the job. Earlier releases ignore this format.
+ * the payload's members, which live exactly as long as the job.
  *
  * @module
  */

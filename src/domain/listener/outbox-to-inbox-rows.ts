@@ -51,11 +51,11 @@ export function waitingRows(
     ageMs: ageMs < AGE_MIN_MS ? undefined : ageMs,
   })
   const fingerprint = keyedContent(contentFingerprint(received), ring)
-  const isShared = received.body.length >= SHARED_BYTES_MIN && listeners.filter(({ shares }) => shares).length > 1
+  const isShared = received.body.length >= SHARED_BYTES_MIN && listeners.length > 1
   const bodyId = isShared ? randomUUID() : undefined
-  return listeners.map(({ name, shares }) => {
+  return listeners.map(({ name }) => {
     const consumer = consumerOf(name)
     const mark = { id: markId(consumer, '', id), consumer, source: '', messageId: id, fingerprint }
-    return { mark, delivery, reason: 'behind', attempts: 0, dueInMs: 0, bodyId: shares && bodyId }
+    return { mark, delivery, reason: 'behind', attempts: 0, dueInMs: 0, bodyId }
   })
 }

@@ -16,7 +16,7 @@ export interface Subscriptions {
   readonly format: 1
   /** Whether every message must also go to a broker. */
   readonly broker: boolean
-  /** Topics that the broker must take. Release 0.2.0 ignores them, and removes them when it starts. */
+  /** Topics that the broker must take. */
   readonly brokerTopics?: readonly string[] | undefined
   readonly listeners: readonly Subscription[]
 }
@@ -24,8 +24,6 @@ export interface Subscriptions {
 export interface Subscription {
   readonly name: string
   readonly topics: readonly string[]
-  /** A process that reads shared bodies has started the listener. 0.6.0 removes it when it starts. */
-  readonly shares?: true | undefined
 }
 
 /** The topics of one listener in this process. */
@@ -84,10 +82,12 @@ function merged(
 ): Subscriptions {
   const byName = new Map(stored.listeners.map((listener) => [listener.name, listener]))
   for (const { name, topics, retired } of own) {
-    const all = new Set([...(byName.get(name)?.topics ?? []), ...topics])
+    const known = byName.get(name)
+    const all = new Set([...(known?.topics ?? []), ...topics])
     for (const topic of retired) all.delete(topic)
     if (all.size === 0) byName.delete(name)
-    else byName.set(name, { name, topics: [...all], shares: true })
+    // Members that another release has stored stay, so that a start beside it has nothing to write.
+    else byName.set(name, { ...known, name, topics: [...all] })
   }
   const listeners = [...byName.values()]
   return { format: 1, broker, listeners, ...(broker && brokerTopics.length > 0 && { brokerTopics }) }
