@@ -43,3 +43,20 @@ test.each([
 ])('%j of %j lasts: %j', (tag, text, expected) => {
   expect(lasts(tag, text)).toBe(expected)
 })
+
+test('a row lock inside `with` does not name the statement', () => {
+  const text = 'with due as (select id from jobs for update skip locked) update jobs set taken = true from due'
+  expect(statementLabel(text)).toBe('update jobs')
+})
+
+test("the function around Sequelize's `findOrCreate` is named by its insert", () => {
+  const text = `CREATE OR REPLACE FUNCTION pg_temp.testfunc(OUT response "events", OUT caught text) RETURNS RECORD AS $func_1a$
+    BEGIN INSERT INTO "events" ("id") VALUES ('e') RETURNING * INTO response;
+    EXCEPTION WHEN unique_violation THEN GET STACKED DIAGNOSTICS caught = PG_EXCEPTION_DETAIL; END $func_1a$ LANGUAGE plpgsql;
+    SELECT (testfunc.response)."id" FROM pg_temp.testfunc(); DROP FUNCTION IF EXISTS pg_temp.testfunc();`
+  expect(statementLabel(text)).toBe('insert into events')
+})
+
+test('a savepoint of Knex has the same name on every try', () => {
+  expect(['SAVEPOINT trx3;', 'SAVEPOINT trx12;'].map(statementLabel)).toEqual(['savepoint', 'savepoint'])
+})

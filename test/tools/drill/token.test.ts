@@ -33,13 +33,6 @@ test('a token gives back its path and its window, and needs no quotes in a shell
   }
 })
 
-test('tokens of earlier releases still name their windows', () => {
-  for (const window of windows) {
-    const token = `d1.${Buffer.from(JSON.stringify(['a.ts', window])).toString('base64url')}`
-    expect(readToken(token)).toEqual({ path: 'a.ts', window })
-  }
-})
-
 test('a token that was cut off or changed is refused', () => {
   for (const token of [
     'd2:',

@@ -67,9 +67,7 @@ export function createTracer({ answered, onStep }: TracerOptions): Tracer {
     return boundary
   }
   const stepAt = ({ kind, label, nth }: BoundaryName): Step | undefined =>
-    [...ofStep.keys()].filter(
-      (step) => step.kind === kind && (step.label === label || step.formerLabels?.includes(label) === true),
-    )[nth - 1]
+    [...ofStep.keys()].filter((step) => step.kind === kind && step.label === label)[nth - 1]
   const isAt = (at: Place, step: Step, boundary: Boundary): boolean =>
     at.busy === undefined
       ? stepAt(at) === step

@@ -141,8 +141,6 @@ function injectionName(words: string, at: At | undefined): string {
   return `${words} ${at.side} ${boundaryText(at)}${call}`
 }
 
-/** Tokens of earlier releases: the path and the window as JSON. */
-const FORMER = /^d1\.([\w-]+)$/
 const AT = String.raw`(before|after):(\w+):(\d+)(?:\.(\d+(?:\.\d+){0,2}))?:([^:]*)`
 const TOKEN = new RegExp(
   String.raw`^d2:([^:]+):([a-z-]+)(?::(\d+(?:\.\d+)*))?(?::(${AT})(?::(\d+):([a-z-]+):(${AT}))?)?$`,
@@ -173,19 +171,12 @@ export function tokenOf(path: string, { fault, at, deliveries = [], second }: Wi
 /** @throws {TypeError} The token is invalid. */
 export function readToken(token: string): Named {
   try {
-    const { path, window } = FORMER.test(token) ? readFormer(token) : read(token)
-    if (typeof path === 'string' && isFault(window.fault) && isFault(window.second?.fault ?? 'none')) {
-      return { path, window }
-    }
+    const { path, window } = read(token)
+    if (isFault(window.fault) && isFault(window.second?.fault ?? 'none')) return { path, window }
   } catch {
     // Reported below.
   }
   throw new TypeError('this is not a token of a drill; the report of a failed window shows it after `drill replay`')
-}
-
-function readFormer(token: string): Named {
-  const [path, window] = JSON.parse(Buffer.from(token.slice(3), 'base64url').toString()) as [string, Window]
-  return { path, window }
 }
 
 function read(token: string): Named {

@@ -18,8 +18,6 @@ export interface Step {
    * `EVAL`, `EXEC (SET, INCR)`; for sockets `send mail`, `MySQL insert into orders`, `exchange`.
    */
   readonly label: string
-  /** Labels under which tokens of earlier releases name this step. */
-  readonly formerLabels?: readonly string[] | undefined
   /** The name in a statement's comment, which distinguishes statements with the same label. */
   readonly ownName?: string | undefined
   /** The same for all statements of one connection. */

@@ -9,7 +9,6 @@
  */
 
 import type { Codec, Piece, Step } from './codec.ts'
-import { formerLabels } from './former-labels.ts'
 import { lasts, ownName, statementLabel } from './statement.ts'
 import { boundValues, statementFacts } from './statement-facts.ts'
 
@@ -58,7 +57,6 @@ export function postgresCodec(database: string): Codec {
   const stepOf = (text: string, parameters?: readonly string[]): Step => ({
     kind: 'sql',
     label: statementLabel(text),
-    formerLabels: formerLabels(text),
     ownName: ownName(text),
     connection,
     facts: statementFacts(text, parameters),

@@ -22,7 +22,7 @@ export function statementLabel(text: string): string {
 }
 
 /** The labels of the first statements between the semicolons of a text. */
-export function labelOfParts(text: string): string {
+function labelOfParts(text: string): string {
   const statements = withoutComments(text)
     // Literals must not appear in a name, and a semicolon in one does not end the statement.
     .replaceAll(/'(?:[^']|'')*'/g, '?')
