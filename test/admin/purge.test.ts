@@ -245,6 +245,7 @@ test('purge refuses a store without our tables, and options that are wrong', asy
     { historyMs: Number.NaN },
     { historyMs: '' },
     { historyMs: false },
+    { historyMs: null },
     { every: randomUUID() },
   ]) {
     await expect(once.admin.purge(options as never)).rejects.toThrow(TypeError)

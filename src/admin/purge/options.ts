@@ -24,14 +24,11 @@ export interface PurgeOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-const HISTORY = /* @__PURE__ */ duration(0, HISTORY_MS_MAX, undefined)
-
 export const PURGE_OPTIONS: OptionTable<PurgeOptions, 'historyMs' | 'signal'> = /* @__PURE__ */ new OptionTable(() => ({
   batchRows: integer(1, 4_000, 1_000),
   restMs: integer(0, 10_000, 10),
   timeMs: integer(1, 86_400_000, 60_000),
-  // Earlier versions accepted null here.
-  historyMs: { ...HISTORY, check: (name, value) => (value === null ? undefined : HISTORY.check(name, value)) },
+  historyMs: duration(0, HISTORY_MS_MAX, undefined),
   signal: SIGNAL,
 }))
 

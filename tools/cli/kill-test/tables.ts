@@ -28,8 +28,7 @@ const IS_OF_REQUEST = `new.response is not null or new.outcome like '{"http":%' 
   or new.fence is not null and (new.kind is null or new.kind like 'finish:%')`
 const SORTS = {
   job: 'kind is not null',
-  /** Up to 0.6.0, a webhook's placeholder commits with its event. */
-  request: `(${IS_OF_REQUEST}) and scope not like '%,"former-id"]'`,
+  request: `(${IS_OF_REQUEST})`,
   /** It may be a route's, or that of another transaction in the handler. */
   unreadable: `kind is null and response is null and outcome_version > ${ENCRYPTED}`,
 }

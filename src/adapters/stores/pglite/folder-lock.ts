@@ -5,9 +5,6 @@
  * The lock is a file that names its owner. A killed process leaves it. It is stale if the owner's kernel lock is free
  * (./kernel-lock.ts), or else if its process is gone or has another start time.
  *
- * Up to 0.2.0 the lock was a folder of the same name with an `owner.json`, which made nodemon restart. Such a lock is
- * still respected, and those releases fail on the file, because they cannot rename their folder over it.
- *
  * @module
  */
 
@@ -79,7 +76,7 @@ function created(lock: string, owner: Owner): boolean {
     writeFileSync(lock, JSON.stringify(owner), { flag: 'wx' })
     return true
   } catch (error) {
-    // Windows has another code if the lock is a folder.
+    // A stale lock may be a folder (schema/formats.md), for which Windows has another code.
     if ((error as NodeJS.ErrnoException).code === 'EEXIST' || statOf(lock)?.isDirectory()) return false
     throw error
   }
@@ -87,9 +84,7 @@ function created(lock: string, owner: Owner): boolean {
 
 function ownerOf(lock: string): Owner | undefined {
   try {
-    const owner = JSON.parse(
-      readFileSync(statOf(lock)?.isDirectory() ? join(lock, 'owner.json') : lock, 'utf8'),
-    ) as Owner
+    const owner = JSON.parse(readFileSync(lock, 'utf8')) as Owner
     return Number.isInteger(owner.pid) ? owner : undefined
   } catch {
     return undefined

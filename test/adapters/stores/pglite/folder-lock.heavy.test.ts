@@ -51,15 +51,13 @@ test('the lock has no name that a file watcher takes for source', () => {
   expect(readdirSync(data)).toEqual([])
 })
 
-test('a lock of release 0.2.0 is respected while its process runs', () => {
-  const { data, lock, self } = scene()
-  const write = (started?: string) =>
-    writeFileSync(join(lock, 'owner.json'), JSON.stringify({ pid: process.pid, host: hostname(), started }))
+test('the folder that release 0.2.0 has left as its lock is removed', () => {
+  const { data, lock } = scene()
   mkdirSync(lock)
-  write(self.started)
-  expect(() => lockFolder(data)).toThrow('already in use in this process')
-  write('an earlier process with this id')
+  writeFileSync(join(lock, 'owner.json'), JSON.stringify({ pid: process.pid, host: hostname(), started: '1' }))
+  utimesSync(lock, 1, 1)
   lockFolder(data)()
+  expect(readdirSync(data)).toEqual([])
 })
 
 test.runIf(hasFlock).each(CONTAINERS)('the lock of a container holds while it runs, and no longer: %o', (other) => {
