@@ -21,7 +21,7 @@ export type ResolveReference =
 export interface WholeOperation {
   /** Ends the operation although a call has no known result. Its remaining steps never run. Default false. */
   readonly wholeOperation?: boolean | undefined
-  /** The outcome cannot be undone, and processes of earlier releases return it at once. Default false. */
+  /** The outcome cannot be undone. Default false. */
   readonly final?: boolean | undefined
 }
 

@@ -108,7 +108,7 @@ const FINGERPRINT_BYTES = 32
 const SECRET_BYTES_MIN = 16
 /** Keeps these HMACs apart from others that the application makes with the same secret. */
 const LABEL_STORED = 'effectively-once stored fingerprint 1\n'
-/** No secret can have this id, so 0.6.0 takes it for a missing one and lets its caller retry. */
+/** Marks a fingerprint that is stored under the operation's key. No secret can have this id. */
 const OWN_KEY = '*'
 
 /** One call into OpenSSL, because every request pays for it. The fingerprint has a fixed length, so the parts cannot shift. */

@@ -1,7 +1,7 @@
 /**
  * Repair evidence: what a step keeps for the person who repairs it, and how an owner judges that person's proof. Pure. (I11)
  *
- * An earlier release makes new attempts and leaves the text as it is, so each finding names the call that it is about.
+ * A stored text may be older than the last attempt of its step, so each finding names the call that it is about.
  *
  * @module
  */

@@ -34,7 +34,7 @@ export function firstAttempt(
     payload === undefined || (secrets ?? paths) === undefined
       ? attempt.fingerprint
       : payloadFingerprint(attempt.fingerprint, canonicalPayload(payload), paths, kind)
-  // Null hides nothing, and a job's key usually follows from its payload. Both stay readable for the previous release.
+  // Null hides nothing, and a job's key usually follows from its payload. So neither fingerprint is stored under the key.
   const isPlain = kind !== undefined || sameBytes(print.value, (noPayload ??= fingerprint(null)).value)
   const key = isPlain ? undefined : operation.key
   // A spread copy that gains a member gets a hidden class of its own, which slows every later reader. Only the caller's object needs one.

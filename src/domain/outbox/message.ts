@@ -179,7 +179,7 @@ interface Body {
   readonly bytes: number
 }
 
-/** Earlier releases do not know this encoding, so their relays quarantine the row instead of sending the text to Kafka. */
+/** Only the encoding distinguishes a tombstone from a message whose payload is `null`. */
 const TOMBSTONE: Body = { text: 'null', encoding: 'tombstone', contentType: 'application/json', bytes: 4 }
 
 function isTombstone({ tombstone, payload, orderingKey, contentType }: Message): boolean {

@@ -63,7 +63,7 @@ function withContents(value: unknown): unknown[] {
   return [value, ...['data', 'result', 'body'].flatMap((name) => valuesAt(value, name))].map(readBody)
 }
 
-/** Earlier releases take this status for a decline too. */
+/** The stored refusal has the status of a provider's decline. */
 function declineWith(result: unknown): Refusing {
   const refusedId = providerIdOf(result)
   return { status: PAYMENT_REQUIRED, codes: [DECLINED], ...(refusedId !== undefined && { refusedId }) }

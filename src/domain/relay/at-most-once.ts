@@ -2,8 +2,7 @@
  * At most once: rows that are deleted before they are published, so that no crash or lost confirm can repeat them. (R52)
  *
  * The delete is fenced and on disk before the publish. The rows never enter the window: they are not parked, stop no key
- * and take no room from other messages. Their `encoding` has a prefix that earlier releases do not know, so a relay of
- * such a release quarantines them instead of sending them at least once.
+ * and take no room from other messages. A prefix of their `encoding` marks them.
  *
  * @module
  */

@@ -15,9 +15,9 @@ export interface Position {
   readonly at: Date
   /** The instant of the last tick that was started. */
   readonly started?: string | undefined
-  /** The times of the process that was started last. Earlier releases do not store them, and drop them. */
+  /** The times of the process that was started last. Absent if 0.1.0 has stored the position. */
   readonly times?: Times | undefined
-  /** The kind of its last job. A schedule with another kind waits while this one lives. Release 0.4.0 does not store it. */
+  /** The kind of its last job. A schedule with another kind waits while this one lives. Absent in positions from before 0.5.0. */
   readonly kind?: string | undefined
   /** Ticks without a job that wait for an operator. */
   readonly missed?: readonly TickRange[] | undefined

@@ -2,8 +2,6 @@
  * The stored text of a failed attempt: a summary such as `TypeError at src/tax.ts:12:5`, and with `errorDetails` a record separator
  * and the details. Each part is encrypted by itself.
  *
- * The details have no column of their own, so that an erasure by an earlier release removes them too.
- *
  * @module
  */
 

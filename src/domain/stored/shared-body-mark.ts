@@ -1,8 +1,7 @@
 /**
- * Shared body mark: the start of the transport of a waiting message whose body 0.6.0 cannot read.
+ * Shared body mark: the start of the transport of a waiting message whose body is shared.
  *
- * It is the head of a text that is encrypted with the key `needs-0.7.0`. So 0.6.0 leaves the message to another process, and
- * its `erase` fails instead of overlooking it.
+ * It has the form of a text that is encrypted with the key `needs-0.7.0`, but no such key exists (schema/formats.md).
  *
  * @module
  */

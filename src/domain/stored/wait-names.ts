@@ -15,7 +15,7 @@ export function signalName(name: string): string {
   return endName({ name, for: 'signal' })
 }
 
-/** `waitsFor` of a release. Release 0.4.0 ignores the third part, and shows a sleep. */
+/** `waitsFor` of a release. A third part marks the wait of `op.waitUntil`. */
 export function storedWait(wait: Wait): string {
   return wait.looks === true ? `${endName(wait)}#looks` : endName(wait)
 }

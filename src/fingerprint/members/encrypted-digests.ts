@@ -2,8 +2,8 @@
  * Encrypted digests: the stored form of a tree (./digest-tree.ts), readable only with the fingerprint secret.
  *
  * Each record has keys of its own, derived from the secret and a random nonce, so equal values in two records cannot be
- * matched. The tree is encrypted because it has the names of the members. It is bound to the record's fingerprint, because a
- * process of an earlier release replaces the payload of a job and leaves this column as it is.
+ * matched. The tree is encrypted because it has the names of the members. It is bound to the record's fingerprint, because an
+ * earlier release may have replaced the payload of a job and left this column as it was.
  *
  * Layout: format, tag of `ignoreMembers`, nonce, length and id of the secret; then AES-256-GCM of the tree. Format 1 has the tree
  * as JSON, and format 4 has it packed (./packed-tree.ts). Formats 2 and 3 are other uses of the column.
@@ -39,7 +39,7 @@ export function sealed(
 ): Uint8Array {
   const { currentId, current } = ringOf(secrets)
   const nonce = randomBytes(NONCE_BYTES)
-  // With this tag the digests decide about every mismatch, so they keep their length. 0.6.0 needs them to recognise a duplicate.
+  // With this tag the digests decide about every mismatch, so they keep their length.
   const format = sameBytes(tag, KEYED.tag) ? AS_JSON : PACKED
   const head = Buffer.concat([
     Uint8Array.of(format),

@@ -9,7 +9,7 @@ function start(bytes: number, options: { outcomeBytesMax?: number; jobPayloadByt
   return kind.start({ scope: 'shop', key: 'file', payload: 'x'.repeat(bytes) })
 }
 
-test('a job takes the largest default request, and any payload that outcomeBytesMax allowed before', async () => {
+test('a job takes the largest default request, and any payload that outcomeBytesMax allows', async () => {
   expect(await start(1_048_576)).toBe('started')
   expect(await start(8_400_000, { outcomeBytesMax: 9_000_000 })).toBe('started')
 })

@@ -165,7 +165,7 @@ export function decode(message: AmqpMessage, queue: string): Delivery {
     sentAtMs: sentAtMs(headers[CREATED_AT_HEADER], properties.timestamp),
     seenAtMs: seenAtMs(headers['x-death']),
     orderingKey: textOrNothing(headers[ORDERING_KEY_HEADER]),
-    // A relay of an earlier release sends only the headers.
+    // A message that an earlier release has published has only the headers.
     replyTo: textOrNothing(properties.replyTo ?? headers['eo-reply-to']),
     correlationId: textOrNothing(properties.correlationId ?? headers['eo-correlation-id']),
   }

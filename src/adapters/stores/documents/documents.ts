@@ -38,7 +38,7 @@ export interface HeldMessage {
   readonly receivedAtMs: number
   /**
    * Set if the body continues in the pieces `${id}.0` to `${id}.${count - 1}`. A shared body is `${id}.0` alone. Its count is 0,
-   * because 0.6.0 removes the counted pieces with the row.
+   * because the counted pieces are removed with the row.
    */
   readonly pieces: { readonly id: string; readonly count: number; readonly isShared?: true } | null
 }

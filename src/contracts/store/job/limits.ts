@@ -88,8 +88,5 @@ export const TURN_TAKEN_MS = 3_000
 /** Begins the name of a control that kinds share. No defined kind has a colon, so it is never the control of a kind. */
 export const SHARED = 'limit:'
 
-/**
- * Begins the stored kind of a request that a job finishes. No defined kind has a colon, so workers of earlier releases never
- * take such an operation as an ordinary job.
- */
+/** Begins the stored kind of a request that a job finishes. No defined kind has a colon, so it is never taken for an ordinary job. */
 export const FINISHING = 'finish:'

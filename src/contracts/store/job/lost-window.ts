@@ -1,8 +1,7 @@
 /**
  * Lost window: the time whose commits a restored database lacks. Each call of an operation that may have run then is in doubt.
  *
- * Such an operation has the window as a memo. No column would do, because only an unknown version of a step keeps release 0.5.0
- * from running the handler.
+ * Such an operation has the window as a memo.
  *
  * @module
  */

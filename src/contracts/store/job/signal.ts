@@ -7,14 +7,11 @@
  * @module
  */
 
-/** `resultVersion` of a deadline and of a time-out. It exceeds ENCRYPTED on purpose: release 0.3.0 then gives the job back. */
+/** `resultVersion` of a deadline and of a time-out. It exceeds ENCRYPTED, but is not encrypted (schema/formats.md). */
 export const WAIT_VERSION = 2_003
 /** `resultVersion` of a signal, which still distinguishes it from a time-out after an erasure. */
 export const SIGNAL_VERSION = 2_004
-/**
- * `resultVersion` of `NAME#time`, the time-out of `op.waitUntil`, or of one of several waits for a signal. Release 0.4.0 gives
- * such a job back, or it would close the signal.
- */
+/** `resultVersion` of `NAME#time`, the time-out of `op.waitUntil`, or of one of several waits for a signal. It leaves the signal open. */
 export const ROUND_VERSION = 2_005
 /** The end of a wait is no part of the handler's path, because a signal may come first. */
 export const END_POSITION = -1

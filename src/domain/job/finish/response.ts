@@ -1,6 +1,6 @@
 /**
- * Turns the result of a finishing job into the record that a route would have stored. Replays, the status resource and
- * earlier releases then need to know nothing about the job.
+ * Turns the result of a finishing job into the record that a route would have stored. Replays and the status resource
+ * then need to know nothing about the job.
  *
  * @module
  */

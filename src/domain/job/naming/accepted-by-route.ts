@@ -1,6 +1,6 @@
 /**
  * Accepted by route: how to recognise a job that a route has started with `accept`. Its scope is the tenant and one more part.
- * Its key is random, so it stores the id of its request's record, by which `erase` finds it. Earlier releases ignore that format.
+ * Its key is random, so it stores the id of its request's record, by which `erase` finds it.
  *
  * @module
  */

@@ -7,7 +7,7 @@
 import { losesDigits } from '../../../shared/exact-json.ts'
 import { encodeOutcome, JOB_PAYLOAD } from '../../operation/outcome.ts'
 
-/** Workers of earlier releases would round a long integer. They refuse a job without `key`, so such a job has `exactKey`. */
+/** A job with an integer that a number would round has `exactKey` in place of `key`. */
 export function encodeJob(key: string, payload: unknown, bytesMax: number, output?: unknown): string {
   const job = output === undefined ? { key, payload } : { key, payload, output }
   const text = encodeOutcome(job, bytesMax, { ...JOB_PAYLOAD, takesLong: true }) as string

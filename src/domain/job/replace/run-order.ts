@@ -79,7 +79,7 @@ async function endOlder<Tx>(
   return await find()
 }
 
-/** Workers of release 0.3.0 begin a run although older ones are left. */
+/** Release 0.3.0 may have begun a run although older ones were left. */
 async function hasOvertaken<Tx>({ jobs, operations }: Store<Tx>, id: string): Promise<boolean> {
   const hasSteps = (await jobs.steps(id, { mayLeaveOut: true })).some(({ name }) => name !== RESTORED_STEP)
   return hasSteps || (await operations.lookup(id))?.state === 'succeeded'

@@ -40,7 +40,7 @@ interface List {
   readonly prefix?: string
 }
 
-/** A worker of 0.5.0 would give these children other keys. This mark makes it fail with STEP_CHANGED instead. */
+/** Begins the `digest` of a list that has a `seed`. */
 const SEEDED = 'seeded:'
 const CHILDREN_MAX = 100_000
 

@@ -1,8 +1,8 @@
 /**
  * Round names: a name is used once in each round, and a wait begins the next round. Later uses are stored as `NAME::2`, `NAME::3`.
  *
- * No step runs beside a wait, so parallel branches cannot swap their numbers. The separator consists of characters that names
- * always had, because the SQL of earlier releases reads names out of stored texts.
+ * No step runs beside a wait, so parallel branches cannot swap their numbers. The separator consists of characters that any
+ * name may have.
  *
  * @module
  */

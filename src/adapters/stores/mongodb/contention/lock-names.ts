@@ -73,7 +73,7 @@ export function namesIn(call: Sent, result: unknown): Map<string, string> {
   return names
 }
 
-/** Release 0.3.0 gives its turns the same names. */
+/** Processes of two releases must give a document the same name. */
 function nameOf({ database, collection }: Sent, id: unknown): string {
   return hash('sha256', textOf([database, collection, id]), 'hex')
 }

@@ -195,7 +195,7 @@ export interface LatestDocument {
   readonly _id: string
   readonly format: number
   readonly job: string
-  /** The runs that were unfinished when `job` was stored, and then `job`. Stale if it ends otherwise: release 0.3.0 leaves it. */
+  /** The runs that were unfinished when `job` was stored, and then `job`. Stale if it ends otherwise. */
   readonly runs?: readonly string[] | undefined
 }
 

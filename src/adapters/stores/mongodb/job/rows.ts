@@ -97,7 +97,6 @@ export function stepDocumentOf(operation: string, row: StepRow): StepDocument {
     lastAttemptAt: new Date(lastAttemptAtMs),
     unknownSince: unknownSinceMs === null ? null : new Date(unknownSinceMs),
   }
-  // Outside `effect`, so that release 0.3.0 drops the hash when it stores another result.
   return { ...document, idHash: row.idHash ?? null, effect: { ...effect, ...instants } }
 }
 

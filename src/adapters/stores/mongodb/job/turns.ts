@@ -1,8 +1,8 @@
 /**
  * Turns: the next jobs of a kind with `limit.perScope` (../../../../domain/claim/turns.ts). They come from the index `line`.
  *
- * A claim takes its job out of line, and a later claim puts it back when it is due again. Release 0.4.0 leaves it in line, where
- * its due time hides it.
+ * A claim takes its job out of line, and a later claim puts it back when it is due again. A job that release 0.4.0 has
+ * claimed is still in line, where its due time hides it.
  *
  * @module
  */

@@ -122,7 +122,7 @@ export function missingIndexes(
       const found = await database.collection(collection).listIndexes().toArray()
       const named = (name: string) => found.find((index) => index.name === name)
       return collection.indexes.flatMap((index) => {
-        // Release 0.3.0 made sparse indexes, and its processes need them. So their successors get other names.
+        // A database that release 0.3.0 has created has a sparse index under this name, and an index cannot be changed in place.
         const successor = { ...index, name: `${index.name}_partial` }
         if (named(successor.name) !== undefined) return []
         const present = named(index.name)

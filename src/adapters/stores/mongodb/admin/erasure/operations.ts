@@ -88,7 +88,7 @@ export async function eraseOperations(
   ])
   const found = await database.run(SEARCHING, () => judged(database, undefined, scope, rows))
   if (act === undefined) return { erased: erasable(found).length, left: leftOf(found), after }
-  // Release 0.3.0 does not know the hashes, so its erasure leaves them.
+  // An operation that release 0.3.0 has erased may still have the hashes of its calls.
   const $in = rows.flatMap((head) => (head.isErased && isInScope(head, scope) ? head._id : []))
   if ($in.length > 0) {
     const erased = { operation: { $in }, 'effect.requestHash': '', format: STEP_FORMAT }
