@@ -2,6 +2,7 @@
 import pg from 'pg'
 import { beforeAll, expect, onTestFinished, test } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
+import { SHARED_BYTES_MIN } from '../../src/domain/listener/outbox-to-inbox-rows.ts'
 import { createOnce, type LiveOnce, type LiveOp, rejected, type WorkerEvent } from '../../src/index.ts'
 import { createDatabase } from '../support/database.ts'
 import { eventually } from '../support/eventually.ts'
@@ -105,6 +106,30 @@ test('its worker and listener keep working through the migration, and it starts 
   expect((await restarted.migrate()).steps).toEqual([])
   await restarted.check()
   expect(await today.migrate()).not.toHaveProperty('functions')
+})
+
+test("its listeners read a body that today's relay has shared, and today's start leaves their subscriptions alone", async () => {
+  const { pool, old, today } = await migrated()
+  const [body, got] = ['x'.repeat(SHARED_BYTES_MIN), [] as unknown[]]
+  async function workOff(once: LiveOnce<Tx>, names: readonly string[], topic = 'large') {
+    const handle = ({ message }: { message: { body: unknown } }) => void got.push(message.body)
+    const listeners = await once.listen(Object.fromEntries(names.map((name) => [name, { topics: [topic], handle }])))
+    await listeners.drain()
+    await listeners.stop()
+  }
+  await workOff(today, ['mail', 'stock'])
+  await today.transaction({ scope: 'events', key: 'large', payload: null }, async ({ outbox }) => {
+    await outbox.add({ topic: 'large', payload: body })
+  })
+  await workOff(today, ['relay'], 'other')
+  expect((await pool.query('select from effectively_once.inbox_body')).rowCount).toBe(1)
+  await workOff(old, ['mail', 'stock'])
+  expect(got).toEqual([body, body])
+
+  const stored = async () => (await pool.query(`select * from effectively_once.progress where name = 'listeners'`)).rows
+  const before = await stored()
+  await workOff(today, ['mail', 'stock'])
+  expect([before.length, await stored()]).toEqual([1, before])
 })
 
 test('its worker obeys a pause', async () => {
