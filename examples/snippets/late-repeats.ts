@@ -5,13 +5,14 @@ import { postgres } from 'effectively-once/postgres'
 
 const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.DATABASE_URL })
 
-// #region horizon
 const DAY = 86_400_000
+
+// #region horizon
 const once = createOnce({
   store: postgres(pool),
   horizon: {
-    clientOfflineMs: 14 * DAY, // our app sends stored requests when it is online again
-    resubmitMs: 45 * DAY, // support resubmits dead letters for up to 45 days
+    clientOfflineMs: { days: 14 }, // our app sends stored requests when it is online again
+    resubmitMs: { days: 45 }, // support resubmits dead letters for up to 45 days
   },
   // #endregion
   onEvent: ({ code }) => console.log('warning:', code),

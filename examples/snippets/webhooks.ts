@@ -123,7 +123,7 @@ async function fetchPayment(id: string): Promise<Payment | undefined> {
 const payments = custom({
   name: 'payments',
   signature: 'none', // the post is `id=tr_1`, and only the fetched state is trusted
-  repeatsForMs: 3650 * 86_400_000, // a post after years still repeats `payment.paid`
+  repeatsForMs: { days: 3650 }, // a post after years still repeats `payment.paid`
   async events({ payload }) {
     const payment = await fetchPayment(String(payload.id))
     if (payment === undefined) return []

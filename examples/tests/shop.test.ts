@@ -84,7 +84,7 @@ test('a lease that ends during a call charges once', async (t) => {
 
 test('a retry after the purge places a second order', async () => {
   await placeOrder()
-  await ageKeys(once, 31 * 86_400_000)
+  await ageKeys(once, { days: 31 })
   await once.admin.purge()
   assert.equal((await placeOrder()).replayed, false)
   assert.equal(await count('orders'), 2)

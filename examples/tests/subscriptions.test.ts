@@ -5,7 +5,6 @@ import { explore, fakeProvider, passTime } from 'effectively-once/testing'
 import type pg from 'pg'
 import { openService, TABLES } from './subscriptions.ts'
 
-const DAY = 86_400_000
 
 // #region explore
 test('each payment is booked or refunded', async ({ signal }) => {
@@ -34,7 +33,7 @@ test('each payment is booked or refunded', async ({ signal }) => {
       const paid = provider.effects().flatMap(({ path, id }) => (path === '/charges' ? [id] : []))
       assert.deepEqual([...booked, ...refunded].sort(), paid.sort())
     },
-    forMs: 30 * DAY, // a subscription never ends by itself
+    forMs: { days: 30 }, // a subscription never ends by itself
     faultsMax: 1,
     signal,
   })
@@ -54,7 +53,7 @@ test('a year has a trial, twelve invoices and three reminders before an unpaid e
   await request('subscribe-ann', (tx) => subscribe(tx, 'ann'))
 
   const after = async (days: number) => {
-    await passTime(once, days * DAY)
+    await passTime(once, { days })
     return [provider.count(), mails.length, (await pool.query('select state from subscriptions')).rows[0].state]
   }
   assert.deepEqual(await after(13), [0, 0, 'active'])

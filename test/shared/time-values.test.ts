@@ -3,8 +3,13 @@ import { expect, test } from 'vitest'
 import { idempotency } from '../../src/adapters/frameworks/fetch/index.ts'
 import { createOnce, type LiveOp } from '../../src/index.ts'
 import { DAY_MS } from '../../src/shared/time-units.ts'
-import { epochMsOf, millisecondsOf } from '../../src/shared/time-values.ts'
+import { type DateLike, epochMsOf, millisecondsOf } from '../../src/shared/time-values.ts'
 import { memory } from '../../tools/memory/store/index.ts'
+import { KAFKA_TOPIC_OPTIONS } from '../../src/adapters/brokers/kafka/options.ts'
+import { SQS_QUEUE_OPTIONS } from '../../src/adapters/brokers/sqs/options.ts'
+import { QUEUE_OPTIONS } from '../../src/adapters/brokers/rabbitmq/options.ts'
+import { stripe } from '../../src/adapters/webhooks/index.ts'
+import { memoryBroker } from '../../tools/memory/broker/index.ts'
 
 const HOUR_MS = 3_600_000
 const JOB = { scope: 'acme', key: 'trial-7f3a', payload: null } as const
@@ -89,4 +94,31 @@ test('a key is free again after a retention that is given as a duration', async 
   expect(await replays()).toEqual([true, true, true])
   store.database.advance(14 * HOUR_MS)
   expect(await replays()).toEqual([false, false, false])
+})
+
+test('each horizon and each retention of a broker takes a duration', async () => {
+  const horizon = { clientOfflineMs: { days: 40 }, resubmitMs: { days: 41 } }
+  await using once = createOnce({ store: memory(), quiet: true, horizon })
+  const handler = (_op: unknown, _payload: null) => null
+  const broker = memoryBroker()
+  broker.queue('orders', { topics: ['#'] })
+  once.define('shared', { handler })
+  once.define('own', { handler, horizonMs: { days: 50 } })
+  once.consumer({ name: 'billing', source: broker.source('orders'), handle() {}, horizonMs: { days: 60 } })
+  idempotency(once, { scope: () => 'acme', operation: 'order', horizonMs: { days: 70 } }, () => new Response())
+  const days = (await once.admin.horizons()).map(({ retentionMs, horizonMs }) =>
+    [retentionMs, horizonMs].map((ms) => Math.floor(ms / DAY_MS)),
+  )
+  expect(days.toSorted()).toEqual([41, 50, 60, 70].map((each) => [each, each]))
+  expect([
+    KAFKA_TOPIC_OPTIONS.read('kafkaTopic', { group: 'billing', topicRetentionMs: { days: 3 } }).topicRetentionMs,
+    SQS_QUEUE_OPTIONS.read('sqsQueue', { queueRetentionMs: { days: 3 } }).queueRetentionMs,
+    QUEUE_OPTIONS.read('rabbitmqQueue', { consumerTimeoutMs: { days: 3 } }).consumerTimeoutMs,
+    stripe({ secrets: 'whsec_test', repeatsForMs: { days: 3 } }).repeatsForMs,
+  ]).toEqual(Array(4).fill(3 * DAY_MS))
+})
+
+test('a webhook is signed at an instant as at its Date', () => {
+  const sign = (at: DateLike) => stripe({ secrets: 'whsec_test' }).sign({ id: 'evt_1' }, { at })
+  expect(sign(Temporal.Instant.fromEpochMilliseconds(DAY_MS))).toEqual(sign(new Date(DAY_MS)))
 })

@@ -1,5 +1,5 @@
 /** A shop that holds a seat while its customer pays. Each payment ends with a seat or a refund. */
-import { createOnce, rejected } from 'effectively-once'
+import { createOnce, type Duration, rejected } from 'effectively-once'
 import { idempotency, onceOf, webhook } from 'effectively-once/hono'
 import { postgres } from 'effectively-once/postgres'
 import { type StripeThinEvent, stripe } from 'effectively-once/webhooks'
@@ -15,14 +15,12 @@ export interface Settings {
   readonly webhookSecret: string
   readonly merchant: Merchant
   /** The drills shorten these two. */
-  readonly holdMs?: number
+  readonly holdMs?: number | Duration
   readonly leaseMs?: number
 }
 
-const MINUTE_MS = 60_000
-
 export async function openShop(settings: Settings) {
-  const { pool, payments, webhookSecret, merchant, holdMs = 15 * MINUTE_MS, leaseMs } = settings
+  const { pool, payments, webhookSecret, merchant, holdMs = { minutes: 15 }, leaseMs } = settings
   // errorDetails stores and logs the text of your errors, which may quote personal data.
   const once = createOnce({ store: postgres(pool), errorDetails: true })
   await once.migrate()
@@ -31,7 +29,7 @@ export async function openShop(settings: Settings) {
 
   // #region limits
   const limits = {
-    checkout: { limit: { perSecond: 15 }, headStartMs: 10 * MINUTE_MS, leaseMs },
+    checkout: { limit: { perSecond: 15 }, headStartMs: { minutes: 10 }, leaseMs },
     refund: { limit: { perSecond: 3 }, leaseMs },
   }
   // #endregion

@@ -7,7 +7,7 @@ export function resendMailer(apiKey, baseUrl) {
 
   const sendMail = (mail, { idempotencyKey, signal }) =>
     resend.emails.send(mail, { idempotencyKey, signal })
-  const mailer = { call: sendMail, delivery: 'keyed', keyLifetimeMs: 24 * 3_600_000 }
+  const mailer = { call: sendMail, delivery: 'keyed', keyLifetimeMs: { hours: 24 } }
   // #endregion
 
   return mailer

@@ -21,6 +21,7 @@ import {
 import { type HeaderPart, type HmacSignature, hmacScheme } from './hmac.ts'
 import { isBrokenJson } from './malformed-body-checks.ts'
 import type { WebhookSecrets } from './secrets.ts'
+import type { DateLike } from '../../shared/time-values.ts'
 
 type Verify = (post: WebhookPost, secret: string) => boolean | Promise<boolean>
 
@@ -59,8 +60,8 @@ export interface CustomOptions<Payload = Unchecked> extends Omit<TimedOptions<Pa
   readonly type?: ((delivery: Delivery<Payload>) => string | undefined) | undefined
   /** Returns the account of an event, if its id is unique only within that. */
   readonly account?: ((delivery: Delivery<Payload>) => string | number | bigint | undefined) | undefined
-  /** Returns when an event happened, for the route's `whenExpired`: a `Date`, Unix time or ISO 8601. */
-  readonly time?: ((delivery: Delivery<Payload>) => Date | string | number | undefined) | undefined
+  /** Returns when an event happened, for the route's `whenExpired`: a `Date` or `Temporal.Instant`, Unix time or ISO 8601. */
+  readonly time?: ((delivery: Delivery<Payload>) => DateLike | string | number | undefined) | undefined
   /**
    * Returns the payloads of a post's events, if it holds several or only refers to them. Default: the body is one event.
    *

@@ -18,6 +18,7 @@ import { matchingSecret, type Scheme } from './match-secret.ts'
 import { instantOf, payloadOf } from './payload.ts'
 import { LookedUpHashes } from './secret-hashes-for-workers.ts'
 import { type KeyMaker, readLookedUp, readSecrets, type Secret, type WebhookSecrets } from './secrets.ts'
+import { type Duration, epochMsOf, millisecondsOf } from '../../shared/time-values.ts'
 
 export { NO_MATCH, type Scheme } from './match-secret.ts'
 
@@ -46,7 +47,7 @@ export interface ProviderOptions<Payload = Unchecked> {
   /** Returns the type of an event, instead of the provider's type. */
   readonly type?: ((delivery: Delivery<Payload>) => string | undefined) | undefined
   /** How long after its first delivery an event can come again, milliseconds. Default: the provider's schedule. */
-  readonly repeatsForMs?: number | undefined
+  readonly repeatsForMs?: number | Duration | undefined
 }
 
 /** For providers that sign the time of each delivery. */
@@ -120,10 +121,11 @@ export function defineProvider<Payload>(description: Description, options: Optio
       : new LookedUpHashes(async (request, endpoint) => hashesAt(endpoint, await secretsFor(request, scheme)))
   const { id, idSource, formerId } = identityOf(description, options)
   const type = functionOption(`${name}: type`, options.type) ?? description.type
+  const repeatsForMs = millisecondsOf(`${name}: repeatsForMs`, options.repeatsForMs)
   const bounds = { min: 0, max: RETENTION_MAX_MS, default: description.repeatsForMs }
   return {
     name,
-    repeatsForMs: integerOption(`${name}: repeatsForMs`, options.repeatsForMs, bounds),
+    repeatsForMs: integerOption(`${name}: repeatsForMs`, repeatsForMs, bounds),
     idSource,
     hasTypes: type !== undefined,
     hasSubtypes: description.action !== undefined,
@@ -252,7 +254,7 @@ function textOf(value: unknown): string | undefined {
 }
 
 function dateOf(time: unknown): Date | undefined {
-  const atMs = plausible(time instanceof Date ? time.getTime() : instantOf(textOf(time) ?? ''))
+  const atMs = plausible(typeof time === 'object' ? epochMsOf(time) : instantOf(textOf(time) ?? ''))
   return atMs === undefined ? undefined : new Date(atMs)
 }
 
@@ -275,5 +277,5 @@ function signed(
   if (scheme === 'none') return post
   if (secret === undefined) throw new TypeError(`${name}: sign needs a provider whose secrets are not a function`)
   const rotated = others.filter(({ endpoint }) => endpoint === secret.endpoint).map(({ key }) => key)
-  return scheme.sign(post, secret.key, at, rotated)
+  return scheme.sign(post, secret.key, new Date(epochMsOf(at)), rotated)
 }

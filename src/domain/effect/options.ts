@@ -6,6 +6,7 @@
 
 import type { CallFacts } from '../payment/facts.ts'
 import type { AnswerKind, ProviderName, ProviderProfile } from '../provider/index.ts'
+import type { Duration } from '../../shared/time-values.ts'
 
 /**
  * What happens if a call gets no clear answer, so that it may or may not have taken effect. There is no default.
@@ -132,7 +133,7 @@ export interface EffectOptions<Request, Result> {
    */
   readonly provider?: ProviderName | ProviderProfile | undefined
   /** How long the provider remembers a key, milliseconds; null: without limit. Default: the profile's; 1_000 to 10 years. */
-  readonly keyLifetimeMs?: number | null | undefined
+  readonly keyLifetimeMs?: number | Duration | null | undefined
   /**
    * How long after its start a call can still take effect, milliseconds. Default 120_000, or `timeoutMs` if that is
    * longer; 0 to 30 days.

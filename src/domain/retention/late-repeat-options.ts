@@ -4,8 +4,9 @@
  * @module
  */
 
-import { choice, integer, type Rule } from '../../shared/option-table.ts'
+import { choice, duration, type Rule } from '../../shared/option-table.ts'
 import { RETENTION_MAX_MS } from './bounds.ts'
+import type { Duration } from '../../shared/time-values.ts'
 
 export type WhenExpired = 'report' | 'keep' | 'refuse' | 'ignore'
 
@@ -25,11 +26,11 @@ export interface LateRepeatOptions {
    * How long after the first attempt a duplicate can arrive, milliseconds. The default of `retentionMs` grows to it.
    * Default: the `horizon` of `createOnce`; 0 to 10 years.
    */
-  readonly horizonMs?: number | undefined
+  readonly horizonMs?: number | Duration | undefined
 }
 
 export const WHEN_EXPIRED: Rule<WhenExpired> = /* @__PURE__ */ choice(['report', 'keep', 'refuse', 'ignore'], 'report')
-export const HORIZON: Rule<undefined> = /* @__PURE__ */ integer(0, RETENTION_MAX_MS, undefined)
+export const HORIZON: Rule<undefined> = /* @__PURE__ */ duration(0, RETENTION_MAX_MS, undefined)
 
 export interface ExpirySettings {
   readonly retentionMs: number

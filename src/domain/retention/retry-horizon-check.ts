@@ -5,11 +5,12 @@
  */
 
 import { OnceError } from '../../shared/errors.ts'
-import { duration } from '../../shared/format-duration.ts'
+import { duration as inWords } from '../../shared/format-duration.ts'
 import type { HorizonSource } from '../../shared/late-retry-cause.ts'
-import { integer, OptionTable, type Settings } from '../../shared/option-table.ts'
+import { duration, OptionTable, type Settings } from '../../shared/option-table.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from './bounds.ts'
+import { type Duration, millisecondsOf } from '../../shared/time-values.ts'
 
 /**
  * Facts about your senders. An entry point with a `horizonMs` of its own ignores the two times.
@@ -27,17 +28,17 @@ export interface HorizonOptions {
    * Longest time after which a client sends a request again, milliseconds. For routes, operations and jobs. Default 0; 0 to
    * 10 years.
    */
-  readonly clientOfflineMs?: number | undefined
+  readonly clientOfflineMs?: number | Duration | undefined
   /**
    * Longest time after which a person resubmits a dead letter, a quarantined message or a failed job, milliseconds. For
    * consumers, listeners, runners, operations and jobs. Default 0; 0 to 10 years.
    */
-  readonly resubmitMs?: number | undefined
+  readonly resubmitMs?: number | Duration | undefined
 }
 
 export const HORIZON_OPTIONS: OptionTable<HorizonOptions> = /* @__PURE__ */ new OptionTable(() => ({
-  clientOfflineMs: integer(0, RETENTION_MAX_MS, 0),
-  resubmitMs: integer(0, RETENTION_MAX_MS, 0),
+  clientOfflineMs: duration(0, RETENTION_MAX_MS, 0),
+  resubmitMs: duration(0, RETENTION_MAX_MS, 0),
 }))
 
 /** The horizon of one entry point. Its retention is too short if `retentionMs < horizonMs`. */
@@ -61,7 +62,7 @@ interface Times {
 
 interface Given {
   readonly retentionMs?: unknown
-  readonly horizonMs?: number | undefined
+  readonly horizonMs?: number | Duration | undefined
 }
 
 type StatedHorizon = Horizon & Pick<Times, 'takesMessages'>
@@ -83,7 +84,7 @@ export class Horizons {
   /** The options of an entry point, with the horizon as their retention if they have none and the default would be too short. */
   grown<Options extends Given | undefined>(options: Options, senders: readonly Sender[] = ALL_SENDERS): Options {
     if (options?.retentionMs !== undefined) return options
-    const ms = this.statedMs(options?.horizonMs, senders)
+    const ms = this.statedMs(millisecondsOf('horizonMs', options?.horizonMs), senders)
     return ms > RETENTION_DEFAULT_MS && ms <= RETENTION_MAX_MS ? { ...options, retentionMs: ms } : options
   }
 
@@ -107,7 +108,7 @@ export class Horizons {
     const horizonMs = horizonOf(sources)
     if (retentionMs < horizonMs) {
       const from = sources.map(({ name }) => name).join(', ')
-      const cause = `${entryPoint}: retentionMs is ${duration(retentionMs)}, but a repeat can come after ${duration(horizonMs)}, from ${from}`
+      const cause = `${entryPoint}: retentionMs is ${inWords(retentionMs)}, but a repeat can come after ${inWords(horizonMs)}, from ${from}`
       if (retentionMs < horizonOf(given)) throw new OnceError('HORIZON_TOO_SHORT', cause)
       this.#reporter.report('retention-short', `${cause}. Raise retentionMs`)
     }

@@ -5,6 +5,7 @@
  */
 
 import type { WholeResponse } from '../response/response.ts'
+import type { DateLike } from '../../shared/time-values.ts'
 
 /** A request to a webhook route, without its body. */
 export interface WebhookRequest {
@@ -86,7 +87,7 @@ export interface SignOptions {
   /** The event's type, for providers that send it in a header. */
   readonly type?: string | undefined
   /** Time of the signature. Default: now. */
-  readonly at?: Date | undefined
+  readonly at?: DateLike | undefined
   /** Further headers. */
   readonly headers?: Readonly<Record<string, string>> | undefined
 }

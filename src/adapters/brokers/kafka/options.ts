@@ -5,8 +5,8 @@
  */
 
 import type { OutgoingMessage } from '../../../contracts/broker/contract.ts'
-import { AS_GIVEN, boolean, integer, OptionTable } from '../../../shared/option-table.ts'
-import { type DateLike, epochMsOf } from '../../../shared/time-values.ts'
+import { AS_GIVEN, boolean, duration, integer, OptionTable } from '../../../shared/option-table.ts'
+import { type DateLike, type Duration, epochMsOf } from '../../../shared/time-values.ts'
 import type { Dialect } from './client.ts'
 
 export interface KafkaBrokerOptions {
@@ -69,7 +69,7 @@ export interface KafkaTopicOptions {
    * The oldest record that a reset of the offsets can bring back, milliseconds: `retention.ms` of the topics. Only for the
    * horizon. Default: 7 days, and a warning if kafkajs finds a longer one; 0 to 10 years.
    */
-  readonly topicRetentionMs?: number | undefined
+  readonly topicRetentionMs?: number | Duration | undefined
 }
 
 export interface SourceSettings {
@@ -99,7 +99,7 @@ export const KAFKA_TOPIC_OPTIONS: OptionTable<KafkaTopicOptions, 'topicRetention
     startAt: AS_GIVEN,
     idFromOffset: boolean(false),
     sessionTimeoutMs: integer(1_000, 300_000, 30_000),
-    topicRetentionMs: integer(0, YEARS_TEN_MS, undefined),
+    topicRetentionMs: duration(0, YEARS_TEN_MS, undefined),
   }))
 
 /** Kafka has no offset for a time that is still to come. */

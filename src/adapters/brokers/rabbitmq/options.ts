@@ -4,18 +4,11 @@
  * @module
  */
 
-import {
-  AS_GIVEN,
-  backoff,
-  choice,
-  integer,
-  OptionTable,
-  type Rows,
-  type Settings,
-} from '../../../shared/option-table.ts'
+import { AS_GIVEN, backoff, choice, duration, integer, OptionTable, type Rows, type Settings } from '../../../shared/option-table.ts'
 import type { Backoff } from '../../../shared/waiting.ts'
 import type { AmqpConnect } from './amqp.ts'
 import { checkedTopology, type Topology } from './topology.ts'
+import type { Duration } from '../../../shared/time-values.ts'
 
 export interface RabbitConnectOptions {
   /** Exchanges and queues to declare on every connection, in this order. Default: none, because they already exist. */
@@ -44,7 +37,7 @@ export interface RabbitQueueOptions extends RabbitConnectOptions {
    * The broker's `consumer_timeout`, milliseconds. Only for the horizon. Default: as in `topology`, or 30 minutes; 1 to
    * 2_147_483_647.
    */
-  readonly consumerTimeoutMs?: number | undefined
+  readonly consumerTimeoutMs?: number | Duration | undefined
 }
 
 type ConnectSettings = Settings<RabbitConnectOptions, 'topology'>
@@ -65,7 +58,7 @@ export const QUEUE_OPTIONS: OptionTable<RabbitQueueOptions, 'topology' | 'delive
     ...CONNECT,
     deadLetters: choice(['configured', 'from-topology'], 'from-topology'),
     deliveryLimit: integer(1, 1_000_000, undefined),
-    consumerTimeoutMs: integer(1, 2_147_483_647, undefined),
+    consumerTimeoutMs: duration(1, 2_147_483_647, undefined),
   }))
 
 export interface ConnectOptions extends Settings<RabbitConnectOptions> {

@@ -9,7 +9,6 @@
 
 import type { HorizonSource } from '../../../shared/late-retry-cause.ts'
 import { DEAD_LETTER_LIMIT, LIMIT_DEFAULT } from './delivery-limit.ts'
-import type { RabbitQueueOptions } from './options.ts'
 import type { Topology } from './topology.ts'
 
 const TIMEOUT_DEFAULT_MS = 1_800_000
@@ -17,7 +16,7 @@ const TIMEOUT_DEFAULT_MS = 1_800_000
 export function queueHorizon(
   queue: string,
   topology: Topology,
-  options: Pick<RabbitQueueOptions, 'deliveryLimit' | 'consumerTimeoutMs'>,
+  options: { readonly deliveryLimit?: number | undefined; readonly consumerTimeoutMs?: number | undefined },
 ): readonly HorizonSource[] {
   const spec = topology.find((item) => item.kind === 'queue' && item.name === queue)
   const declared = (name: string) => {

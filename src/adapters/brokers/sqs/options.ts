@@ -5,9 +5,10 @@
  */
 
 import type { OutgoingMessage } from '../../../contracts/broker/contract.ts'
-import { AS_GIVEN, integer, OptionTable } from '../../../shared/option-table.ts'
+import { AS_GIVEN, duration, integer, OptionTable } from '../../../shared/option-table.ts'
 import { describe } from '../../../shared/options.ts'
 import { DAY_MS } from '../../../shared/time-units.ts'
+import type { Duration } from '../../../shared/time-values.ts'
 
 export interface SqsOptions {
   /** The URL of the queue, or a function that returns it for a message. A name that ends with `.fifo` is a FIFO queue. */
@@ -31,7 +32,7 @@ export interface SqsQueueOptions {
    */
   readonly waitMs?: number | undefined
   /** The queue's `MessageRetentionPeriod`, milliseconds. Only for the horizon. Default 4 days; 60_000 to 14 days. */
-  readonly queueRetentionMs?: number | undefined
+  readonly queueRetentionMs?: number | Duration | undefined
 }
 
 export const SQS_OPTIONS: OptionTable<SqsOptions> = /* @__PURE__ */ new OptionTable(() => ({ queueUrl: AS_GIVEN }))
@@ -41,7 +42,7 @@ export const SNS_OPTIONS: OptionTable<SnsOptions> = /* @__PURE__ */ new OptionTa
 export const SQS_QUEUE_OPTIONS: OptionTable<SqsQueueOptions> = /* @__PURE__ */ new OptionTable(() => ({
   visibilityMs: integer(1_000, 3_600_000, 30_000),
   waitMs: integer(1_000, 20_000, 5_000),
-  queueRetentionMs: integer(60_000, 14 * DAY_MS, 4 * DAY_MS),
+  queueRetentionMs: duration(60_000, 14 * DAY_MS, 4 * DAY_MS),
 }))
 
 const ADDRESSES = {
