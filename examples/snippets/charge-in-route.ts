@@ -10,7 +10,7 @@ const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.D
 const once = createOnce({ store: postgres(pool) })
 await once.migrate()
 await pool.query('create table if not exists orders (id serial primary key, charge text)')
-const provider = await fakeProvider({ keys: 'stripe-v1' }) // in place of your card provider
+await using provider = await fakeProvider({ keys: 'stripe-v1' }) // in place of your card provider
 
 type Attempt = { idempotencyKey: string; signal: AbortSignal }
 async function createCharge(request: { amount: number }, { idempotencyKey, signal }: Attempt) {
@@ -68,7 +68,6 @@ await order('tap-2', { cart: 'cart-2', cents: 900_000 })
 server.close()
 await once.stop()
 await pool.end()
-await provider.stop()
 
 /** In place of your authentication: the id of the signed-in customer. */
 function customerOf(_request: unknown) {

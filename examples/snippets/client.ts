@@ -3,7 +3,7 @@ import { createOperation, resumeOperations } from 'effectively-once/client'
 import { fileStorage } from 'effectively-once/client/file'
 import { fakeProvider } from 'effectively-once/testing'
 
-const service = await fakeProvider() // stands for a service that recognises keys
+await using service = await fakeProvider() // stands for a service that recognises keys
 service.fault({ kind: 'answerLost' }) // it places the order, and its answer is lost
 
 const storage = fileStorage({ folder: `${process.env.TMPDIR ?? '/tmp'}/pending-${process.pid}` })
@@ -71,7 +71,6 @@ for (const operation of unknown) console.log('look it up:', operation.label)
 for (const { owner } of others) console.log('waits until this user is back:', owner)
 for (const entry of [...unreadable, ...failed]) console.error(entry)
 console.log('orders:', service.count())
-await service.stop()
 
 // Output:
 // placed order-7 replayed: true

@@ -9,7 +9,7 @@ const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.D
 const once = createOnce({ store: postgres(pool), errorDetails: true })
 await once.migrate()
 await pool.query('create table if not exists sales (cents int)')
-const mailService = await fakeProvider({ keys: 'stripe-v1' }) // in place of yours
+await using mailService = await fakeProvider({ keys: 'stripe-v1' }) // in place of yours
 
 async function sendMail(order: Order, { idempotencyKey, signal }: CallContext) {
   const response = await fetch(`${mailService.url}/effects`, {
@@ -55,7 +55,6 @@ console.log('sales:', (await pool.query('select cents from sales')).rows)
 console.log('mails:', mailService.count('order-7'))
 await listeners.stop()
 await pool.end()
-await mailService.stop()
 
 // Output:
 // sales: [ { cents: 4200 } ]

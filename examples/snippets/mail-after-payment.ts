@@ -9,7 +9,8 @@ const once = createOnce({ store: postgres(pool) })
 await once.migrate()
 await pool.query('create table if not exists orders (id text primary key, charge text)')
 await pool.query('create table if not exists declines (order_id text, attempt int)')
-const [payments, mailService] = [await fakeProvider(), await fakeProvider()] // in place of yours
+await using payments = await fakeProvider() // in place of yours
+await using mailService = await fakeProvider()
 
 function via(url: string) {
   async function call(request: object, { idempotencyKey, signal }: CallContext) {
@@ -82,7 +83,6 @@ console.log('payments:', ...payments.effects().map(({ path }) => path))
 console.log('mail service:', ...mailService.requests().map(({ answer }) => answer))
 await once.close()
 await pool.end()
-await Promise.all([payments.stop(), mailService.stop()])
 
 // Output:
 // orders: [ { id: 'order-7' } ]

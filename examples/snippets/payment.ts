@@ -8,7 +8,7 @@ const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.D
 const once = createOnce({ store: postgres(pool), errorDetails: true })
 await once.migrate()
 await pool.query('create table if not exists invoices (id text primary key, charge text)')
-const provider = await fakeProvider({ keys: 'stripe-v1' }) // in place of your card provider
+await using provider = await fakeProvider({ keys: 'stripe-v1' }) // in place of your card provider
 
 let decline = false // makes the fake provider decline the card
 type Attempt = { idempotencyKey: string; signal: AbortSignal }
@@ -50,7 +50,6 @@ const declined = await pay('invoice-8', 900)
 console.log(declined.state, declined.rejection?.codes)
 await once.stop()
 await pool.end()
-await provider.stop()
 
 // Output:
 // { state: 'succeeded', value: { charge: 'fx_1' }, replayed: false }

@@ -10,7 +10,7 @@ const once = createOnce({ store: postgres(pool), errorDetails: true })
 await once.migrate()
 await pool.query('create table if not exists seats (id text primary key, charge text)')
 const ledger = createLedger(pool)
-const provider = await fakeProvider({ keys: 'stripe-v1' }) // in place of your card provider
+await using provider = await fakeProvider({ keys: 'stripe-v1' }) // in place of your card provider
 
 type Attempt = { idempotencyKey: string; signal: AbortSignal }
 async function call(request: object, { idempotencyKey, signal }: Attempt) {
@@ -85,7 +85,6 @@ console.log('seats:', (await pool.query('select id from seats')).rows)
 console.log('revenue:', await ledger.balance('revenue', 'EUR'))
 await once.close()
 await pool.end()
-await provider.stop()
 
 // Output:
 // ada succeeded

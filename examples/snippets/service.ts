@@ -14,7 +14,7 @@ await pool.query(`create table if not exists orders (
   id uuid primary key default gen_random_uuid(), cents int, charge text,
   attempt int not null default 1, declined boolean not null default false)`)
 
-const provider = await fakeProvider({ keys: 'stripe-v1' }) // in place of your card provider
+await using provider = await fakeProvider({ keys: 'stripe-v1' }) // in place of your card provider
 
 // #region call
 type Attempt = { idempotencyKey: string; signal: AbortSignal }
@@ -105,7 +105,6 @@ console.log('charged:', provider.effects().length)
 server.close()
 await once.close()
 await pool.end()
-await provider.stop()
 // #endregion
 
 /** In place of your authentication: the id of the signed-in customer. */

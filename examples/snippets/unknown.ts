@@ -7,7 +7,7 @@ import { fakeProvider } from 'effectively-once/testing'
 const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.DATABASE_URL })
 const once = createOnce({ store: postgres(pool), errorDetails: true })
 await once.migrate()
-const letters = await fakeProvider({ keys: 'none' }) // prints and posts letters
+await using letters = await fakeProvider({ keys: 'none' }) // prints and posts letters
 
 let sentKey = ''
 async function send(order: string) {
@@ -68,7 +68,6 @@ await send('order-8')
 console.log('letters:', letters.count())
 await once.stop()
 await pool.end()
-await letters.stop()
 
 // Output:
 // order-7 OUTCOME_UNKNOWN

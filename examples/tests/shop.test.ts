@@ -66,9 +66,8 @@ test('an event outlives a kill between its commit and its publish', async () => 
   assert.equal(await count('invoices'), 1)
 })
 
-test('a lease that ends during a call charges once', async (t) => {
-  const provider = await fakeProvider()
-  t.after(() => provider.stop())
+test('a lease that ends during a call charges once', async () => {
+  await using provider = await fakeProvider()
   const payment = definePayment(once, provider.url)
   const job = payment.job({ orderId: 7007, cents: 4200 })
   provider.fault({ kind: 'heldAfter' }) // it charges the card, and holds its response back
@@ -94,10 +93,9 @@ test('each tick of a schedule starts its job', async () => {
   const handler = () => pool.query('insert into orders (cents) values (900)').then(() => {})
   const kind = once.define('subscription.renew', { handler })
   const monthly = once.schedule('renewals', { cron: '0 3 1 * *', timeZone: 'UTC', kind, payload: null })
-  const worker = await once.work()
+  await using _worker = await once.work()
   await passTick(once, monthly)
   await passTick(once, monthly)
-  await worker.stop()
   assert.equal(await count('orders'), 2)
 })
 

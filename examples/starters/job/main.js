@@ -5,7 +5,7 @@ import { openApp } from './welcome.js'
 
 // A local server in place of Resend. For real mail: resendMailer(process.env.RESEND_API_KEY),
 // or smtpMailer(process.env.SMTP_URL) from smtp.js.
-const mailService = await fakeProvider()
+await using mailService = await fakeProvider()
 const mailer = resendMailer('re_test', mailService.url)
 
 // An embedded database. A server:
@@ -26,4 +26,3 @@ await worker.drain() // waits until no job is due
 for (const { body, key } of mailService.effects()) console.log('mail to', body.to, 'key', key)
 await once.close()
 await pool.end()
-await mailService.stop()

@@ -1,6 +1,6 @@
 /** The private PostgreSQL of `effectively-once/testing`, when it is stopped or killed, or cannot start. */
 
-import { writeFile } from 'node:fs/promises'
+import { access, writeFile } from 'node:fs/promises'
 import { Server } from 'node:net'
 import { join } from 'node:path'
 import pg from 'pg'
@@ -36,6 +36,17 @@ test('a server that does not start says why, and can still be stopped', { timeou
   await writeFile(join(server.dataDir, 'postgresql.conf'), 'no_such_setting = 1\n')
   await expect(server.start()).rejects.toThrow(/postgres did not start:.*no_such_setting/s)
   await server.stop()
+})
+
+test('a server stops at the end of its block, and its data is removed', { timeout: 60_000 }, async () => {
+  const server = await startPostgres({ forgetful: true })
+  onTestFinished(() => server.stop())
+  {
+    await using own = server
+    await access(own.dataDir)
+  }
+  await expect(new pg.Client({ connectionString: server.url }).connect()).rejects.toMatchObject({ code: 'ECONNREFUSED' })
+  await expect(access(server.dataDir)).rejects.toMatchObject({ code: 'ENOENT' })
 })
 
 const TERMINATE = 'X'.charCodeAt(0)
