@@ -12,7 +12,7 @@ import { OnceError } from '../../../../shared/errors.ts'
 import { type AdmissionLine, AdmissionQueue, type InLine } from '../../admission/admission-queue.ts'
 import { poolMax } from '../options.ts'
 import { classify } from './classify.ts'
-import { ClientCheckout } from './client-checkout.ts'
+import type { ClientCheckout } from './client-checkout.ts'
 import type { PgClient, PgPool } from './driver-types.ts'
 import { insideAnother } from './errors.ts'
 import { cannotWrite, type Failover, failoverOf, isFromStandby } from './failover.ts'
@@ -32,10 +32,10 @@ export interface ConnectionLimits {
   readonly waitersMax: number
 }
 
-interface Caller<C> extends InLine {
+interface Caller extends InLine {
   readonly timer: NodeJS.Timeout
-  /** Without a client, the caller gets a place and asks the pool itself. */
-  admit(client?: C): void
+  /** The caller has a place, and asks the pool itself. */
+  admit(): void
 }
 
 /** Waiting requests hold memory, and a caller that has left never gets its 503. */
@@ -46,7 +46,7 @@ export class Connections<C extends PgClient> {
   readonly pool: { connect(): Promise<C>; readonly bypassedBy?: string | undefined }
   readonly failover: Failover
   readonly #limits: ConnectionLimits
-  readonly #waiting: AdmissionQueue<Caller<C>>
+  readonly #waiting: AdmissionQueue<Caller>
   readonly #checkouts = new WeakMap<C, ClientCheckout>()
   readonly #hasSpare: boolean
   #held = 0
@@ -66,17 +66,16 @@ export class Connections<C extends PgClient> {
    *
    * @param scope - Waiting callers are served in turns, one of each scope after the other.
    */
-  acquire(scope = '', line: AdmissionLine = 'request'): Promise<C> {
+  async acquire(scope = '', line: AdmissionLine = 'request'): Promise<C> {
     const { acquireTimeoutMs } = this.#limits
     if (this.#held < this.#limit || (line === 'statement' && this.#mayUseSpare)) {
       this.#count(line, 1)
-      return this.#connect(acquireTimeoutMs, line)
+      return await this.#connect(acquireTimeoutMs, line)
     }
     // Both waits share one limit. The pool is asked in the caller's own async context.
     const sinceMs = performance.now()
-    return this.#admission(scope, line).then(
-      (client) => client ?? this.#connect(Math.max(1, acquireTimeoutMs - (performance.now() - sinceMs)), line),
-    )
+    await this.#admission(scope, line)
+    return await this.#connect(Math.max(1, acquireTimeoutMs - (performance.now() - sinceMs)), line)
   }
 
   /** For a transaction of the application. It must not start if a library would write past it (../libraries/join-check.ts). */
@@ -141,15 +140,9 @@ export class Connections<C extends PgClient> {
     checkout.broken ??= broken
     checkout.holder = undefined
     this.#count(checkout.line, -1)
-    const next = this.#next
     try {
-      if (next !== undefined && checkout.mayPassOn()) {
-        checkout.line = next.line
-        this.#seat(next, client)
-      } else {
-        if (checkout.broken !== undefined) checkout.wire.cut()
-        client.release(checkout.broken)
-      }
+      if (checkout.broken !== undefined) checkout.wire.cut()
+      client.release(checkout.broken)
     } finally {
       this.admit()
     }
@@ -242,7 +235,7 @@ export class Connections<C extends PgClient> {
           }
           waiting = false
           clearTimeout(timer)
-          this.#checkouts.set(client, new ClientCheckout(wireOf(client), this.pool, line))
+          this.#checkouts.set(client, { wire: wireOf(client), line, holder: undefined, broken: undefined })
           latestCheckouts.set(client, this.checkoutOf(client))
           resolve(client)
         }, refused)
@@ -252,7 +245,7 @@ export class Connections<C extends PgClient> {
     })
   }
 
-  #admission(scope: string, line: AdmissionLine): Promise<C | undefined> {
+  #admission(scope: string, line: AdmissionLine): Promise<void> {
     const { waitersMax, acquireTimeoutMs } = this.#limits
     const isBrief = line === 'request' && this.#waiting.isFlooded
     const waitMs = isBrief ? Math.ceil(acquireTimeoutMs * FLOOD_WAIT_SHARE) : acquireTimeoutMs
@@ -278,7 +271,7 @@ export class Connections<C extends PgClient> {
           ),
         )
       }, waitMs)
-      const caller: Caller<C> = { scope, line, timer, admit, refuse }
+      const caller: Caller = { scope, line, timer, admit, refuse }
       this.#waiting.add(caller)
     })
   }
@@ -293,16 +286,16 @@ export class Connections<C extends PgClient> {
   }
 
   /** The waiting caller for whom there is a place now. */
-  get #next(): Caller<C> | undefined {
+  get #next(): Caller | undefined {
     if (this.#held < this.#limit) return this.#waiting.first
     return this.#mayUseSpare ? this.#waiting.firstOf('statement') : undefined
   }
 
-  #seat(caller: Caller<C>, client?: C): void {
+  #seat(caller: Caller): void {
     this.#waiting.take(caller)
     this.#count(caller.line, 1)
     clearTimeout(caller.timer)
-    caller.admit(client)
+    caller.admit()
   }
 
   #leave(line: AdmissionLine): void {

@@ -11,7 +11,7 @@ import { serverAt } from './database-address.ts'
 import { SILENT_SERVER } from './diagnosis.ts'
 import { notConnected } from './errors.ts'
 import { holdersOf } from './pool-holders.ts'
-import { clientsOf } from './wire/pool-bypass.ts'
+import { clientsOf } from './wire/pool-clients.ts'
 
 /** The message of pg-pool if a caller has waited in its queue for `connectionTimeoutMillis`. */
 const QUEUE_TIMEOUT = 'timeout exceeded when trying to connect'

@@ -6,7 +6,7 @@
  */
 
 import type { ClientCheckout } from './client-checkout.ts'
-import { clientListOf } from './wire/pool-bypass.ts'
+import { clientListOf } from './wire/pool-clients.ts'
 
 const FREE_HOLDERS =
   'Look for a call that hangs in these handlers, keep their concurrency below transactionsMax, or raise `max` of the pool.'

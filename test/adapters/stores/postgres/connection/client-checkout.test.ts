@@ -1,8 +1,7 @@
-/** The rules for passing a client from one transaction to the next. The process clock stands still unless a test moves it. */
+/** Transactions that follow each other on one client. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
-import { CHECKOUT_MS } from '../../../../../src/adapters/stores/postgres/connection/client-checkout.ts'
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest'
 import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
 import type { NewRecord } from '../../../../../src/contracts/store/operation/operation-store.ts'
 import { newAttempt } from '../../../../../src/domain/operation/operation.ts'
@@ -31,12 +30,11 @@ beforeAll(async () => {
     create constraint trigger at_commit after insert on orders deferrable initially deferred
       for each row execute function at_commit()`)
 })
-beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }))
 afterEach(async () => {
   vi.useRealTimers()
   await unblockCommits()
   for (const opened of transactions.splice(0)) opened.abort(new Error('the test is over'))
-  for (const pool of pools.splice(0)) if (!pool.ending) await pool.end()
+  for (const pool of pools.splice(0)) await pool.end()
 })
 afterAll(async () => {
   blocker.release()
@@ -53,21 +51,16 @@ const untilBlocked = () =>
     return rowCount === 1
   })
 
-interface Setup {
-  readonly config?: pg.PoolConfig
-  readonly Pool?: typeof pg.Pool
-}
-
 /** A pool of one connection, which the transaction `first` holds. */
-async function scene({ config, Pool = pg.Pool }: Setup = {}) {
-  const pool = new Pool({ connectionString: db.url, max: 1, ...config })
+async function scene(config: pg.PoolConfig) {
+  const pool = new pg.Pool({ connectionString: db.url, max: 1, ...config })
   pools.push(pool)
   const clients: pg.PoolClient[] = []
   pool.on('connect', (client) => clients.push(client))
   const store = postgres(pool)
-  const open = async (scope = 'a') => {
+  const open = async () => {
     const ref = randomUUID()
-    const attempt = newAttempt({ scope, key: ref, payload: 1 })
+    const attempt = newAttempt({ scope: 'a', key: ref, payload: 1 })
     const record: NewRecord = {
       ...attempt,
       fingerprint: { ...attempt.fingerprint, keyId: null },
@@ -87,62 +80,14 @@ async function scene({ config, Pool = pg.Pool }: Setup = {}) {
   }
   const first = await open()
   await first.write()
-  return { pool, clients, open, first }
+  return { clients, open, first }
 }
-
-type Scene = Awaited<ReturnType<typeof scene>>
-
-/**
- * Commits `first` while another transaction waits. A listener of the pool would switch the direct passing off, so this reads
- * the count that the pool keeps on each client that it gets back.
- */
-async function skipsPool({ first, clients, open }: Scene, meanwhile?: () => unknown): Promise<boolean> {
-  const next = open('b').then(
-    ({ opened }) => opened,
-    () => undefined,
-  )
-  const started = meanwhile?.()
-  expect(await first.commit()).toBe('committed')
-  const opened = await next
-  const returns: unknown = Reflect.get(clients[0] as object, '_poolUseCount')
-  await opened?.rollback()
-  await started
-  return returns === undefined
-}
-
-describe('a client goes back to its pool', () => {
-  class Preparing extends pg.Pool {
-    override connect(...args: []): Promise<pg.PoolClient> {
-      return super.connect(...args)
-    }
-  }
-  const cases: Record<string, Setup & { readonly meanwhile?: (at: Scene) => unknown }> = {
-    'if the pool counts uses': { config: { maxUses: 100 } },
-    'if a subclass has its own connect': { Pool: Preparing },
-    'if the pool is a proxy, which may choose a database for each request': {
-      Pool: new Proxy(pg.Pool, { construct: (Pool, [config]) => new Proxy(new Pool(config), {}) }),
-    },
-    'if connect is wrapped': { meanwhile: ({ pool }) => vi.spyOn(pool, 'connect') },
-    'if the pool has a listener for acquire': { meanwhile: ({ pool }) => pool.on('acquire', () => {}) },
-    'if the application waits at the pool': { meanwhile: ({ pool }) => pool.query('select 1') },
-    'if the pool is ending': { meanwhile: ({ pool }) => pool.end() },
-    'after a second outside of it': { meanwhile: () => vi.advanceTimersByTime(CHECKOUT_MS) },
-  }
-  test.each(Object.entries(cases))('%s', async (_name, setup) => {
-    const at = await scene(setup)
-    expect(await skipsPool(at, () => setup.meanwhile?.(at))).toBe(false)
-  })
-})
 
 describe.each([false, true])('with pipeline: %s', (pipeline) => {
   const config = { pipeline }
 
-  test('a client goes straight to a waiting transaction', async () => {
-    expect(await skipsPool(await scene({ config }))).toBe(true)
-  })
-
   test('the next transaction gets the client only after COMMIT is answered', async () => {
-    const { first, open } = await scene({ config })
+    const { first, open } = await scene(config)
     await blockCommits()
     const events: string[] = []
     const next = open().then(() => events.push('next has the client'))
@@ -154,7 +99,7 @@ describe.each([false, true])('with pipeline: %s', (pipeline) => {
   })
 
   test('I1: the next transaction commits once after a statement of the previous one has failed', async () => {
-    const { first, open } = await scene({ config })
+    const { first, open } = await scene(config)
     const waiting = open()
     await first.opened.tx.query('select 1 / 0').catch(() => {})
     await first.commit().catch(() => {})
@@ -164,7 +109,7 @@ describe.each([false, true])('with pipeline: %s', (pipeline) => {
   })
 
   test('I1: the next transaction commits once after the previous COMMIT has failed', async () => {
-    const { first, open } = await scene({ config })
+    const { first, open } = await scene(config)
     await insertOrder(first.opened.tx, 'fails')
     const waiting = open()
     await expect(first.commit()).rejects.toMatchObject({ code: 'P0001' })
@@ -174,7 +119,7 @@ describe.each([false, true])('with pipeline: %s', (pipeline) => {
   })
 
   test('T6: a waiting transaction gives up if the previous COMMIT hangs, and that COMMIT still gets its answer', async () => {
-    const { first, open } = await scene({ config })
+    const { first, open } = await scene(config)
     await blockCommits()
     const committed = first.commit()
     await untilBlocked()
@@ -188,7 +133,7 @@ describe.each([false, true])('with pipeline: %s', (pipeline) => {
   })
 
   test('B105: the previous work can neither write in the next transaction nor end it', async () => {
-    const { first, open } = await scene({ config })
+    const { first, open } = await scene(config)
     const waiting = open()
     await first.commit()
     const next = await waiting
@@ -200,7 +145,7 @@ describe.each([false, true])('with pipeline: %s', (pipeline) => {
   })
 
   test('B105: a client that was given up as broken does not go to the next caller', async () => {
-    const { first, open, clients } = await scene({ config })
+    const { first, open, clients } = await scene(config)
     await first.commit()
     // It sends nothing, so only the reason for giving it up keeps its idle client from the next caller.
     const unused = await open()

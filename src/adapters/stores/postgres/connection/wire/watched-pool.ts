@@ -8,7 +8,7 @@ import { poolOption } from '../../options.ts'
 import type { PgResult, PgStatement } from '../driver-types.ts'
 import type { Asker, DriverSocket, Wait, WatchedPool } from '../silent-connections.ts'
 import { owned } from '../type-parsers.ts'
-import { clientListOf } from './pool-bypass.ts'
+import { clientListOf } from './pool-clients.ts'
 
 interface DriverClient {
   readonly _connected?: unknown
