@@ -7,6 +7,7 @@
 
 import { framesOf, isOwnError } from './error-name.ts'
 import { isOnceError } from './errors.ts'
+import { isError } from './unknown-values.ts'
 
 /** Encrypted, 200 such texts fit into the room that a job's document on MongoDB leaves for its history. */
 const BYTES_MAX = 3_000
@@ -30,10 +31,10 @@ export function detailsOf(error: unknown): string {
 /** If `warning` lacks the message of `error`, adds that message or the name of the option. */
 export function withMessage(warning: string, error: unknown, hasDetails: boolean): string {
   try {
-    if (error === undefined || isOnceError(error) || (error instanceof Error && isOwnError(error))) return warning
+    if (error === undefined || isOnceError(error) || (isError(error) && isOwnError(error))) return warning
     const message = messageOf(error)
     if (warning.includes(message)) return warning
-    if (!hasDetails && !(error instanceof Error) && !warning.includes(typeof error)) return warning
+    if (!hasDetails && !isError(error) && !warning.includes(typeof error)) return warning
     const more = hasDetails ? `The error says: ${printable(message, MESSAGE_BYTES_MAX)}` : SEE_DETAILS
     return `${warning.replace(/\.$/, '')}. ${more}`
   } catch {

@@ -6,6 +6,7 @@
  */
 
 import { isOnceError } from './errors.ts'
+import { isError } from './unknown-values.ts'
 
 const CHARS_MAX = 500
 const FRAMES_MAX = 50
@@ -51,14 +52,14 @@ export function isOwnError(error: Error): boolean {
 /** Name and code, such as `error 23505`. Throws only if an accessor of the error throws. */
 export function nameOfError(error: unknown): string {
   if (isOnceError(error)) return error.code
-  if (!(error instanceof Error)) return typeof error
+  if (!isError(error)) return typeof error
   const code = memberText(error, 'code')
   return stored(code === '' ? error.name : `${error.name} ${code}`)
 }
 
 /** A description for developers: `error 23505, constraint orders_pkey at src/orders.ts:12:5`. */
 export function describeError(error: unknown): string {
-  if (isOnceError(error) || !(error instanceof Error)) return nameOfError(error)
+  if (isOnceError(error) || !isError(error)) return nameOfError(error)
   if (OWN_WORDS in error) return stored(`${error.name}: ${withoutData(error.message)}`)
   if (OWN_ERROR in error) return stored(`${nameOfError(error)}${atPlace(error)}: ${withoutData(error.message)}`)
   const about = ABOUT.map((part) => [part, memberText(error, part)]).filter(([, name]) => name !== '')

@@ -6,11 +6,12 @@
 
 import { chainOf, PLUMBING } from './error-details.ts'
 import { placeOf } from './error-name.ts'
+import { isError } from './unknown-values.ts'
 
 /** A library that fails in a callback leaves no frame of the application, so its own line stands in. Never throws. */
 export function sourceOf(error: unknown): string | undefined {
   try {
-    const chain = chainOf(error).filter((one) => one instanceof Error)
+    const chain = chainOf(error).filter(isError)
     return chain.map((one) => placeOf(one)).find(Boolean) ?? chain.map((one) => placeOf(one, PLUMBING)).find(Boolean)
   } catch {
     return undefined

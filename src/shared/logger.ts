@@ -12,6 +12,7 @@ import { framesOf } from './error-name.ts'
 import { causeOf } from './error-text.ts'
 import type { Identity } from './events/event.ts'
 import type { WarningCode } from './warning-code.ts'
+import { isError } from './unknown-values.ts'
 
 /** pino, `console`, or another object whose methods take the fields first, as those of pino do. */
 export interface Logger {
@@ -123,7 +124,7 @@ function copyOf(error: unknown, hasDetails: boolean): Error {
   const copy = new Error(oneLine(causeOf(error)))
   let frames: readonly string[] = []
   try {
-    if (error instanceof Error) {
+    if (isError(error)) {
       // pino names an error after its constructor, if it has one.
       Object.defineProperties(copy, { name: { value: String(error.name) }, constructor: { value: undefined } })
       if ('code' in error && typeof error.code === 'string') Object.assign(copy, { code: error.code })

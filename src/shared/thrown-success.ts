@@ -5,6 +5,7 @@
  */
 
 import { inOwnWords } from './error-name.ts'
+import { isError } from './unknown-values.ts'
 
 /** `redirect()` and `permanentRedirect()` of Next.js. The address may contain semicolons, and version 13 has no status. */
 const NEXT_REDIRECT = /^NEXT_REDIRECT;(?:push|replace);(.*?);(\d{3}|true|false);?$/s
@@ -32,7 +33,7 @@ function responseOf(thrown: object): Response | undefined {
   const [, address, code] = (typeof digest === 'string' && NEXT_REDIRECT.exec(digest)) || []
   if (address !== undefined) return redirectTo(address, Number(code) || (code === 'true' ? 308 : 307))
   // SvelteKit. The errors of HTTP clients can have these members too.
-  const isRedirect = !(thrown instanceof Error) && typeof status === 'number' && status >= 300 && status < 400
+  const isRedirect = !isError(thrown) && typeof status === 'number' && status >= 300 && status < 400
   return isRedirect && typeof location === 'string' ? redirectTo(location, status) : undefined
 }
 

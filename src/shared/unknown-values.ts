@@ -21,6 +21,11 @@ export function isObject(value: unknown): value is Members {
   return typeof value === 'object' && value !== null
 }
 
+/** `instanceof` misses errors of another realm, such as those of `fetch` under Jest. `Error.isError` misses classes that never call `Error`. */
+export function isError(value: unknown): value is Error {
+  return value instanceof Error || Error.isError(value)
+}
+
 export function isRecord(value: unknown): value is Members {
   return isObject(value) && !Array.isArray(value)
 }

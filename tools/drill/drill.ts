@@ -19,6 +19,7 @@ import { stepsAtWork } from './run/polls.ts'
 import { openResources, type Resources } from './run/resources.ts'
 import { readToken, tokenOf, type Window, windowName } from './run/window.ts'
 import { refuseLiveKeys, refuseProduction } from './safety-checks.ts'
+import { isError } from '../../src/shared/unknown-values.ts'
 
 export type { DrillResult }
 
@@ -181,7 +182,7 @@ async function conduct(task: Task, options: DrillOptions, use: Use): Promise<Dri
   const result = collector.result()
   if (collector.failure === undefined) return result
   const { error } = collector.failure
-  const thrown = error instanceof Error ? error : new Error(String(error), { cause: error })
+  const thrown = isError(error) ? error : new Error(String(error), { cause: error })
   // Not enumerable, because test runners print every member of an error.
   Reflect.defineProperty(thrown, 'result', { value: result, configurable: true })
   throw thrown

@@ -6,6 +6,7 @@
 
 import { relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { isError } from '../../src/shared/unknown-values.ts'
 
 /** Gives `file:line`. A stack is only turned into text for a report, because that is slow. */
 export type Place = () => string | undefined
@@ -37,7 +38,7 @@ export function placeOfError(error: unknown): string | undefined {
 }
 
 function framesOf(error: unknown): { readonly file: string; readonly line: string }[] {
-  const lines = error instanceof Error ? (error.stack?.split('\n') ?? []) : []
+  const lines = isError(error) ? (error.stack?.split('\n') ?? []) : []
   return lines.flatMap((text) => {
     const [, file, line] = FRAME.exec(text) ?? []
     if (file === undefined || line === undefined) return []

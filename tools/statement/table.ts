@@ -10,6 +10,7 @@ import { type Cells, plain, type Table } from './cells.ts'
 import { jsonTable } from './json-lines.ts'
 import { LINE_BYTES_MAX, lineTooLong } from './lines.ts'
 import { StatementError } from './options.ts'
+import { isError } from '../../src/shared/unknown-values.ts'
 
 /** The header stands in these first lines. */
 const HEAD_LINES_MAX = 50
@@ -97,7 +98,7 @@ async function* csvRows(
   const feed = async (text?: string): Promise<Cells[]> => {
     const error = await new Promise((done) => (text === undefined ? parser.end(done) : parser.write(text, done)))
     if (error instanceof CsvError) throw (error.code === 'CSV_MAX_RECORD_SIZE' ? lineTooLong : badQuote)(nextLine())
-    if (error instanceof Error) throw error
+    if (isError(error)) throw error
     const finished = rows
     rows = []
     return finished

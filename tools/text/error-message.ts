@@ -1,2 +1,4 @@
+import { isError } from '../../src/shared/unknown-values.ts'
+
 /** A handler or a hook can throw any value. */
-export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))
+export const messageOf = (error: unknown): string => (isError(error) ? error.message : String(error))

@@ -8,6 +8,7 @@
 import type { Classified } from '../provider/index.ts'
 import { isFailedFetch, isNetworkCode } from '../provider/network-failure.ts'
 import type { FailingReceivers } from './receivers.ts'
+import { isError } from '../../shared/unknown-values.ts'
 
 export interface CallFailure {
   readonly failure: Classified
@@ -42,6 +43,6 @@ export function isProviderOutage(call: CallFailure): boolean {
 
 export function hasTimedOut({ failure, error }: CallFailure): boolean {
   if (failure.status !== undefined) return false
-  const isAborted = error instanceof Error && (error.name === 'TimeoutError' || error.name === 'AbortError')
+  const isAborted = isError(error) && (error.name === 'TimeoutError' || error.name === 'AbortError')
   return isAborted || failure.codes.some((code) => TIMEOUT_CODE.test(code))
 }

@@ -5,6 +5,8 @@
  * @module
  */
 
+import { isError } from '../../shared/unknown-values.ts'
+
 const THROTTLED = new WeakSet<Error>()
 
 export function ofThrottledPartition(error: Error): Error {
@@ -13,5 +15,5 @@ export function ofThrottledPartition(error: Error): Error {
 }
 
 export function isPartitionThrottled(error: unknown): boolean {
-  return error instanceof Error && THROTTLED.has(error)
+  return isError(error) && THROTTLED.has(error)
 }

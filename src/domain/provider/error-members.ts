@@ -4,7 +4,7 @@
  * @module
  */
 
-import { memberOf } from '../../shared/unknown-values.ts'
+import { isError, memberOf } from '../../shared/unknown-values.ts'
 
 const CAUSES_MAX = 8
 
@@ -34,11 +34,6 @@ export function textAt(value: unknown, name: string): string {
 export function statusAt(value: unknown, ...names: readonly string[]): number | undefined {
   const found = names.map((name) => readMember(value, name)).find((status) => typeof status === 'number')
   return typeof found === 'number' && Number.isInteger(found) && found >= 100 && found <= 599 ? found : undefined
-}
-
-/** Also of another realm: under Jest, the errors of `fetch` are no instances of `Error`. */
-export function isError(value: unknown): value is Error {
-  return value instanceof Error || Object.prototype.toString.call(value) === '[object Error]'
 }
 
 /** The error and those that it wraps, from the outside. Each client has its own name for the wrapped one. */

@@ -15,6 +15,7 @@ import { codesIn, readBody } from './body-error-codes.ts'
 import { codeOf, NO_RESPONSE } from './network-failure.ts'
 import type { ProviderProfile } from './profile.ts'
 import { smtpFailureOf } from './smtp-failure.ts'
+import { isError } from '../../shared/unknown-values.ts'
 
 const CODES_MAX = 3
 const CODE = /^[\w.:#-]{1,64}$/
@@ -59,7 +60,7 @@ export function thrownWords(error: unknown): string {
   const cause = causeOf(error)
   try {
     if (
-      !(error instanceof Error) ||
+      !isError(error) ||
       cause.includes(withoutData(error.message.slice(0, CHARS_MAX))) ||
       wordsOf(error) !== undefined
     )

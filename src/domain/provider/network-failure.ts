@@ -8,8 +8,8 @@
  */
 
 import { isOnceError } from '../../shared/errors.ts'
-import { memberOf } from '../../shared/unknown-values.ts'
-import { chainOf, isError, textAt } from './error-members.ts'
+import { isError, memberOf } from '../../shared/unknown-values.ts'
+import { chainOf, textAt } from './error-members.ts'
 
 /** Stands for the code of a failed connection whose client has dropped the cause. */
 export const NO_RESPONSE = 'NO_RESPONSE'

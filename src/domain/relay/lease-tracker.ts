@@ -12,6 +12,7 @@ import { causeOf } from '../../shared/error-text.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { lookAgainMs, pause } from '../../shared/waiting.ts'
 import type { RelaySettings } from './options.ts'
+import { isError } from '../../shared/unknown-values.ts'
 
 /** Longest pause before the store is asked again: the lease runs on. Milliseconds. */
 const ASK_AGAIN_MAX_MS = 2_000
@@ -100,7 +101,7 @@ export class LeaseTracker {
     this.#failures += 1
     this.#settings.warnings?.connections.databaseFailed(error)
     if (this.#failures === 1) {
-      const reason = isOnceError(error) ? error.code : error instanceof Error ? error.name : 'unknown'
+      const reason = isOnceError(error) ? error.code : isError(error) ? error.name : 'unknown'
       this.#settings.emit({ event: 'storeUnavailable', reason, cause: causeOf(error) })
     }
     if (performance.now() > this.#deadline) this.#lost = true

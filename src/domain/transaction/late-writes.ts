@@ -15,6 +15,7 @@ import { causeOf } from '../../shared/error-text.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import type { Reporter } from '../../shared/reporter.ts'
+import { isError } from '../../shared/unknown-values.ts'
 
 /** The members of a work (./current-work.ts) that show a rollback. */
 export interface Undoable {
@@ -109,7 +110,7 @@ function reportIfNotAwaited(error: unknown): boolean {
 
 /** Mongoose wraps the error of a validator's query in `errors` and `reason`. Prisma and MikroORM keep only the message. */
 function callBehind(error: unknown, depth: number): FailedCall | undefined {
-  if (!(error instanceof Error) || depth > WRAPPERS_MAX) return undefined
+  if (!isError(error) || depth > WRAPPERS_MAX) return undefined
   const call = filter.calls.get(error) ?? (String(error).includes(OUTSIDE_HINT) ? filter.last : undefined)
   if (call !== undefined || isOnceError(error)) return call
   const { cause, reason, errors } = error as { cause?: unknown; reason?: unknown; errors?: object }

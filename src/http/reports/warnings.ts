@@ -19,6 +19,7 @@ import { OUTAGE_CODES, type Outage, outageOf } from './outage.ts'
 import { Overload } from './overload.ts'
 import { type Matched, routeOf } from './route-name.ts'
 import { SetupError } from './setup-error.ts'
+import { isError } from '../../shared/unknown-values.ts'
 
 /** The first bodies of a route, and later one in so many. */
 const SAMPLED = 100
@@ -253,7 +254,7 @@ export class RouteWarnings<Req> {
 
   #causeOf(error: unknown): string {
     // A getter or `toJSON` of the application may have thrown the TypeError that a SetupError repeats.
-    if (error instanceof SetupError && error.cause instanceof Error && !isOwnError(error.cause))
+    if (error instanceof SetupError && isError(error.cause) && !isOwnError(error.cause))
       return this.#causeOf(error.cause)
     if (error instanceof SetupError) return error.message.replace(`${this.#where}: `, '')
     if (!isOnceError(error)) return `${causeOf(error)}. The route's option onError gets the whole error.`

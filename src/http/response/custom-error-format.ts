@@ -12,6 +12,7 @@ import type { Policy } from '../policy.ts'
 import type { RoutedRequest } from '../reports/warnings.ts'
 import { jsonResponse, type ProblemResponse } from './problem.ts'
 import type { HeaderList } from './response.ts'
+import { isError } from '../../shared/unknown-values.ts'
 
 /** Carries the code of a refusal whose body the client cannot read. Without it a client takes any 422 for the handler's. */
 export const REFUSAL = 'idempotency-refusal'
@@ -69,9 +70,4 @@ function errorOf({ status, facts }: ProblemResponse, headers: HeaderList): Route
     expose: true,
     headers: Object.fromEntries(headers),
   })
-}
-
-/** Under jest an error may come from another realm. */
-function isError(value: unknown): value is Error {
-  return value instanceof Error || Object.prototype.toString.call(value) === '[object Error]'
 }

@@ -9,6 +9,7 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import { ERRORS, type ErrorCode, isOnceError, OnceError } from '../../shared/errors.ts'
 import { OUTAGE_CODES } from '../reports/outage.ts'
 import type { Produced } from './response.ts'
+import { isError } from '../../shared/unknown-values.ts'
 
 const STORE_CODES: readonly ErrorCode[] = [...OUTAGE_CODES, 'COMMIT_UNRESOLVED', 'TOO_BUSY']
 const CAUSES_DEPTH_MAX = 4
@@ -18,7 +19,7 @@ const CUT_OFF: readonly unknown[] = ['25P02', '57014']
 
 /** A full disk refuses the commit with the driver's own error. */
 export function fullDiskError(cause: unknown): OnceError | undefined {
-  if (!(cause instanceof Error) || Reflect.get(cause, 'code') !== DISK_FULL) return undefined
+  if (!isError(cause) || Reflect.get(cause, 'code') !== DISK_FULL) return undefined
   const hint = 'Free space on the database server, then retry with the same key.'
   return new OnceError('STORE_UNAVAILABLE', `The disk of the database is full (${DISK_FULL})`, { cause, hint })
 }

@@ -12,6 +12,7 @@ import { createShop, demoBroker, openServices, removeTopology, type ServiceSetti
 import { type DemoResult, holds, play, startDemoChild } from '../demo/story.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { refuseMongo } from '../mongodb.ts'
+import { isError } from '../../../src/shared/unknown-values.ts'
 
 interface DemoFlags {
   readonly console?: boolean
@@ -146,7 +147,7 @@ async function startBroker(
   }
   const { obtainRabbit } = await import('../../services/rabbitmq.ts')
   const rabbit = await obtainRabbit().catch((error: unknown) => ({
-    reason: error instanceof Error ? error.message : 'it did not start',
+    reason: isError(error) ? error.message : 'it did not start',
   }))
   if ('reason' in rabbit) {
     say(`Broker: in this process, because RabbitMQ is not available (${rabbit.reason}).`)

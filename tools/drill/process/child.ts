@@ -15,6 +15,7 @@ import { onExit } from './exit-cause.ts'
 import { useLoadCache } from './load-cache.ts'
 import { redirectOutgoing } from './outgoing.ts'
 import type { FromProcess, ProcessArguments, ToProcess } from './protocol.ts'
+import { isError } from '../../../src/shared/unknown-values.ts'
 
 const given = JSON.parse(process.argv[2] ?? '{}') as ProcessArguments
 const report = (message: FromProcess): void => {
@@ -102,9 +103,9 @@ async function call(number: number, argument: unknown): Promise<void> {
 }
 
 function stackOf(error: unknown): string {
-  if (!(error instanceof Error)) return String(error)
+  if (!isError(error)) return String(error)
   const { cause, message, stack = message } = error
   // A failed fetch has its reason only in the cause.
-  const why = cause instanceof Error && cause.message !== '' ? ` (${cause.message})` : ''
+  const why = isError(cause) && cause.message !== '' ? ` (${cause.message})` : ''
   return stack.replace(/\n|$/, (end) => `${why}${end}`)
 }

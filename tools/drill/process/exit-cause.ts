@@ -7,6 +7,7 @@
  */
 
 import { inspect } from 'node:util'
+import { isError } from '../../../src/shared/unknown-values.ts'
 
 const CAUSE_CHARS = 300
 
@@ -37,6 +38,6 @@ function uncaught(error: unknown): string {
 }
 
 function summary(error: unknown): string {
-  const text = error instanceof Error ? `${error.message || error.name}` : inspect(error, { breakLength: Infinity })
+  const text = isError(error) ? `${error.message || error.name}` : inspect(error, { breakLength: Infinity })
   return text.trim().split('\n', 1)[0] ?? ''
 }

@@ -15,6 +15,7 @@ import { otherRoutes } from './other-routes.ts'
 import { type RedisServers, type RunRedis, withRedisUrl } from './redis.ts'
 import type { Uptime } from './uptime.ts'
 import type { Vhost } from './vhost.ts'
+import { isError } from '../../../src/shared/unknown-values.ts'
 
 export interface Sandbox {
   readonly route: Route
@@ -116,7 +117,7 @@ function reopening(open: () => Promise<PgClient>): { readonly query: DrillPlace[
         return await rowsOf(client)(text, values)
       } catch (error) {
         // Errors of the server have a SQLSTATE of five characters; 57P means that it has shut down.
-        const code = error instanceof Error && 'code' in error ? String(error.code) : ''
+        const code = isError(error) && 'code' in error ? String(error.code) : ''
         if (before === undefined || (code.length === 5 && !code.startsWith('57P') && !code.startsWith('E'))) throw error
         await end()
         client = await open()

@@ -24,6 +24,7 @@ import { type Mode, modeOf, PROVIDER_KEYS, type ProviderKeys } from './mode.ts'
 import { bodyOf } from './request-body.ts'
 import { type HeldFilter, type HeldRequest, Provider, type ProviderState } from './state.ts'
 import type { WaitOptions } from './wait-until.ts'
+import { isError } from '../../../src/shared/unknown-values.ts'
 
 export interface FakeProviderOptions {
   /** How the provider treats idempotency keys. Default `stripe-v1`. */
@@ -121,7 +122,7 @@ export async function fakeProvider(options: FakeProviderOptions = {}): Promise<F
       (error: unknown) => {
         // Only reading the request can fail: its caller has gone, or sent too much.
         if (response.headersSent) response.destroy()
-        else response.writeHead(400).end(error instanceof Error ? error.message : '')
+        else response.writeHead(400).end(isError(error) ? error.message : '')
       },
     )
   })

@@ -5,6 +5,7 @@
  */
 
 import { reasonOf } from '../kit/error-text.ts'
+import { isError } from '../../../shared/unknown-values.ts'
 
 /** Error codes of Kafka's protocol. */
 export const CODES = {
@@ -21,7 +22,7 @@ export const CODES = {
 const CAUSES_MAX = 8
 
 export function codeOf(error: unknown): number | undefined {
-  for (let cause = error, depth = 0; cause instanceof Error && depth < CAUSES_MAX; cause = cause.cause, depth += 1) {
+  for (let cause = error, depth = 0; isError(cause) && depth < CAUSES_MAX; cause = cause.cause, depth += 1) {
     if ('code' in cause && typeof cause.code === 'number') return cause.code
   }
   return undefined

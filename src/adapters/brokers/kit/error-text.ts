@@ -4,11 +4,13 @@
  * @module
  */
 
+import { isError } from '../../../shared/unknown-values.ts'
+
 const LENGTH_MAX = 300
 
 /** Leaves out the credentials of a URL or a connection string, which a client may quote. */
 export function reasonOf(error: unknown): string {
-  if (!(error instanceof Error)) return 'unknown error'
+  if (!isError(error)) return 'unknown error'
   // A host with several addresses fails with one error for each, and without a message of its own.
   if (error instanceof AggregateError && error.errors.length > 0) return reasonOf(error.errors.at(-1))
   const code = 'code' in error && typeof error.code === 'string' ? error.code : error.name

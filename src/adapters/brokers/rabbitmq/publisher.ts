@@ -29,6 +29,7 @@ import { ForbiddenTopics } from './forbidden-topics.ts'
 import { encode, type WireLimits } from './message.ts'
 import type { ConnectOptions } from './options.ts'
 import { Nacks } from './repeated-nack-detection.ts'
+import { isError } from '../../../shared/unknown-values.ts'
 
 /** An accepted message, without its content: thousands of them are alive at once. */
 interface Entry extends Ticket {
@@ -180,7 +181,7 @@ export class RabbitPublisher implements Publisher {
       this.#window.set(entry.tag, entry)
     } catch (error) {
       // A closed channel throws too; the rest are values that AMQP cannot carry.
-      const gone = this.#channel === undefined || (error instanceof Error && error.name === 'IllegalOperationError')
+      const gone = this.#channel === undefined || (isError(error) && error.name === 'IllegalOperationError')
       this.#failSoon(entry, { kind: gone ? 'disconnected' : 'invalid', reason: reasonOf(error) })
     }
   }

@@ -6,12 +6,13 @@
 
 import type { PublishResult } from '../../../contracts/broker/contract.ts'
 import { reasonOf } from '../kit/error-text.ts'
+import { isError } from '../../../shared/unknown-values.ts'
 
 /** The code of a `ServiceBusError`. For `GeneralError` the client puts the service's own code before the message. */
 export function codeOf(error: unknown): string | undefined {
   // After its retries the client throws the errors of all attempts.
   if (error instanceof AggregateError) return codeOf(error.errors.at(-1))
-  if (!(error instanceof Error) || !('code' in error) || typeof error.code !== 'string') return undefined
+  if (!isError(error) || !('code' in error) || typeof error.code !== 'string') return undefined
   return error.code === 'GeneralError' ? /^(\w+): /.exec(error.message)?.[1] : error.code
 }
 
@@ -62,7 +63,7 @@ export function resultOf(error: unknown, isOnlyEntity: boolean): PublishResult {
 
 /** Without the tracking id, which would make each repeat of an error a new state. */
 export function failureTextOf(error: unknown): string {
-  if (error instanceof Error && error.name === 'AbortError') return 'the connection to Service Bus was lost'
+  if (isError(error) && error.name === 'AbortError') return 'the connection to Service Bus was lost'
   const code = codeOf(error)
   const words = reasonOf(error).replace(/\s*(Reference|TrackingId):.*/, '')
   return code === undefined || words.startsWith(code) ? words : `${code}: ${words}`

@@ -6,6 +6,7 @@
 
 import type { Finding } from '../../../contracts/store/admin/doctor-checks.ts'
 import { isOnceError } from '../../../shared/errors.ts'
+import { isError } from '../../../shared/unknown-values.ts'
 
 /** The error with which `checking` fails, as a finding. */
 export async function refusalOf(code: string, consequence: string, checking: Promise<unknown>): Promise<Finding[]> {
@@ -18,7 +19,7 @@ export async function refusalOf(code: string, consequence: string, checking: Pro
 }
 
 export function findingOf(code: string, consequence: string, error: unknown): Finding {
-  const message = error instanceof Error ? error.message : String(error)
+  const message = isError(error) ? error.message : String(error)
   const cure = isOnceError(error) ? error.hint : 'Correct this, and run doctor again.'
   const fact = isOnceError(error) ? message.replace(` ${cure} [${error.code}]`, '') : message
   return { code, level: 'error', fact, consequence, cure }

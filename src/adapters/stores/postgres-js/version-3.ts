@@ -6,7 +6,7 @@
  * @module
  */
 
-import { memberOf } from '../../../shared/unknown-values.ts'
+import { isError, memberOf } from '../../../shared/unknown-values.ts'
 import { sqlState } from '../postgres/connection/classify.ts'
 import { isConnectionLoss } from '../postgres/transaction/failure.ts'
 import {
@@ -215,7 +215,7 @@ class Link3 implements Link {
   }
 
   get #refusal(): Error {
-    return this.#lostBy instanceof Error ? this.#lostBy : givenUp()
+    return isError(this.#lostBy) ? this.#lostBy : givenUp()
   }
 
   #next(): void {

@@ -32,6 +32,7 @@ import type { MessageEvents } from './message-events.ts'
 import { judgeMismatch } from './mismatch.ts'
 import { isRetriedByHost, limitsFor, returned } from './retry-by-host.ts'
 import { isOutage } from './schema-registry-outage.ts'
+import { isError } from '../../../shared/unknown-values.ts'
 
 /**
  * Why a message was not applied. `exhausted`: the process died during its last permitted attempt. `expired`: it is older than
@@ -402,6 +403,6 @@ function quarantineRow({ mark, stored, reason, error, delivery, stopsKey }: Refu
 /** The codes and words of this package stay as they are, because programs compare them. */
 function summaryOf(error: unknown): string {
   const summary = describeError(error)
-  const isOurs = isOnceError(error) || (error instanceof Error && isOwnError(error))
+  const isOurs = isOnceError(error) || (isError(error) && isOwnError(error))
   return isOurs || placeIn(summary) !== undefined ? summary : withPlace(summary, sourceOf(error))
 }

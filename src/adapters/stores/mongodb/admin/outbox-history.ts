@@ -15,6 +15,7 @@ import { WITHOUT_CONTENT } from '../outbox/parking.ts'
 import { seqOf } from '../outbox/seq.ts'
 import { OutboxCalls } from '../outbox/snapshot-calls.ts'
 import { AUDIT, audit } from '../schema/audit-log-documents.ts'
+import { isError } from '../../../../shared/unknown-values.ts'
 
 const READING = 'reading the history of the outbox'
 const ACT = 'history.resend'
@@ -92,7 +93,7 @@ export function mongoHistory(database: MongoDatabase): HistoryStore {
       try {
         return await calls.transaction('sending events again', (options) => byLane(rows, (one) => move(one, options)))
       } catch (error) {
-        if (error instanceof Error && classify(error.cause) === 'conflict') return 'busy'
+        if (isError(error) && classify(error.cause) === 'conflict') return 'busy'
         throw error
       }
     },

@@ -5,6 +5,7 @@
  */
 
 import type { WorkFailure } from '../../../../contracts/store/operation/operation-store.ts'
+import { isError } from '../../../../shared/unknown-values.ts'
 
 /**
  * - `connection`: no answer, no primary, or no confirmation by a majority. A write outside a transaction is undecided.
@@ -67,7 +68,7 @@ export function classify(error: unknown): ErrorKind {
 /** The kind of an error that a work threw. A transaction that the server has dropped, or has no room for, counts as a lost connection. */
 export function failureOf(error: unknown): WorkFailure {
   // Our own errors, and those of many applications, wrap the driver's.
-  const kind = classify(isDriverError(error) || !(error instanceof Error) ? error : error.cause)
+  const kind = classify(isDriverError(error) || !isError(error) ? error : error.cause)
   if (kind === 'conflict') return 'retry'
   return kind === 'connection' || kind === 'aborted' || kind === 'full' ? 'connectionLost' : 'other'
 }
@@ -85,7 +86,7 @@ export function hasLabel(error: unknown, label: string): boolean {
 
 /** Names the failure without values, which the messages of the server quote. */
 export function nameOf(error: unknown): string {
-  if (!isDriverError(error)) return error instanceof Error ? error.name : 'unknown'
+  if (!isDriverError(error)) return isError(error) ? error.name : 'unknown'
   const code = codeOf(error)
   return code === undefined ? error.name : `${error.codeName ?? error.name} (${code})`
 }

@@ -7,6 +7,7 @@
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import { classify, codeOf } from '../connection/classify.ts'
 import type { Document } from '../driver-types.ts'
+import { isError } from '../../../../shared/unknown-values.ts'
 
 /** As `listIndexes` describes it. */
 interface Index {
@@ -102,7 +103,7 @@ export class NamedIndexes {
 
 function violationIn(error: unknown, depth = 0): Violation | undefined {
   if (classify(error) === 'duplicate') return error as Violation
-  return error instanceof Error && depth < CAUSES_MAX ? violationIn(error.cause, depth + 1) : undefined
+  return isError(error) && depth < CAUSES_MAX ? violationIn(error.cause, depth + 1) : undefined
 }
 
 function valueAt(document: unknown, path: string): unknown {

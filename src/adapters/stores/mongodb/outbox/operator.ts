@@ -23,6 +23,7 @@ import type { MongoLanes } from './lanes.ts'
 import { PARKING_FIELDS, WITHOUT_CONTENT } from './parking.ts'
 import { seqOf } from './seq.ts'
 import type { OutboxCalls } from './snapshot-calls.ts'
+import { isError } from '../../../../shared/unknown-values.ts'
 
 type Redriving = Parameters<OutboxStore['redrive']>[1]
 
@@ -219,7 +220,7 @@ export class OutboxOperator {
     try {
       return await calls.transaction('changing messages of the outbox', inTransaction)
     } catch (error) {
-      if (error instanceof Error && classify(error.cause) === 'conflict') return 'busy'
+      if (isError(error) && classify(error.cause) === 'conflict') return 'busy'
       throw error
     }
   }

@@ -9,6 +9,7 @@ import { workInTransaction } from '../../../../domain/transaction/current-work.t
 import { filter, filtered } from '../../../../domain/transaction/late-writes.ts'
 import { isOnceError } from '../../../../shared/errors.ts'
 import { classify, hasLabel, nameOf } from '../connection/classify.ts'
+import { isError } from '../../../../shared/unknown-values.ts'
 
 /** The driver's errors for a call after the end of the transaction. */
 const SESSION_ENDED =
@@ -35,7 +36,7 @@ export function tagIfTransactionError(thrown: unknown, name: string): unknown {
 
 /** A call outside a transaction meets none of these. */
 function isTransactionError(error: unknown): error is Error {
-  if (!(error instanceof Error)) return false
+  if (!isError(error)) return false
   // A bulk write keeps only the members of our error.
   if (OWN_CODES.includes(Reflect.get(error, 'code')) || SESSION_ENDED.test(String(error))) return true
   return ['conflict', 'aborted'].includes(classify(error)) || hasLabel(error, 'TransientTransactionError')

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { memberOf } from '../../../../shared/unknown-values.ts'
+import { isError, memberOf } from '../../../../shared/unknown-values.ts'
 
 /**
  * - `connection`: no answer, or the server ended the session. Statements in flight are undecided.
@@ -91,5 +91,5 @@ export function classify(error: unknown): ErrorKind {
 export function nameOf(error: unknown): string {
   if (typeof error !== 'object' || error === null) return 'unknown'
   if ('code' in error && typeof error.code === 'string') return error.code
-  return error instanceof Error ? error.name : 'unknown'
+  return isError(error) ? error.name : 'unknown'
 }

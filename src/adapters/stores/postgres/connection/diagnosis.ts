@@ -11,6 +11,7 @@ import { describeError } from '../../../../shared/error-name.ts'
 import { wordsOf } from '../../../../shared/error-text.ts'
 import { nameOf, sqlState } from './classify.ts'
 import { type DatabaseAddress, isEmbedded, isUnreadable, URL_FORM } from './database-address.ts'
+import { isError } from '../../../../shared/unknown-values.ts'
 
 export interface Diagnosis {
   /** For example `database "shpo" does not exist (3D000)`. */
@@ -99,7 +100,7 @@ export function diagnose(error: unknown, address: DatabaseAddress): Diagnosis {
 
 function wordsFor(error: unknown): string {
   const code = nameOf(error)
-  if (!(error instanceof Error)) return code
+  if (!isError(error)) return code
   if (FIXED_SENTENCES.test(error.message) && !('code' in error)) return error.message
   const isHarmless = endsSession(error) || TLS_CODES.test(code)
   const words = isHarmless ? error.message.trim() : (SYSTEM_ERRORS[code] ?? wordsOf(error))
@@ -117,5 +118,5 @@ function isAnswerToStatement(error: unknown): boolean {
 }
 
 function isUnreadFile(error: unknown): boolean {
-  return error instanceof Error && 'syscall' in error && error.syscall === 'open'
+  return isError(error) && 'syscall' in error && error.syscall === 'open'
 }

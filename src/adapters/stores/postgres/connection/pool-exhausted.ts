@@ -12,6 +12,7 @@ import { SILENT_SERVER } from './diagnosis.ts'
 import { notConnected } from './errors.ts'
 import { holdersOf } from './pool-holders.ts'
 import { clientsOf } from './wire/pool-clients.ts'
+import { isError } from '../../../../shared/unknown-values.ts'
 
 /** The message of pg-pool if a caller has waited in its queue for `connectionTimeoutMillis`. */
 const QUEUE_TIMEOUT = 'timeout exceeded when trying to connect'
@@ -25,7 +26,7 @@ export function isExhausted(pool: object): boolean {
 
 /** The pool's `connect` failed. */
 export function poolFailed(pool: object, cause: unknown): OnceError {
-  const hasWaited = cause instanceof Error && cause.message === QUEUE_TIMEOUT
+  const hasWaited = isError(cause) && cause.message === QUEUE_TIMEOUT
   return hasWaited ? poolTimedOut(pool, 'connectionTimeoutMillis', cause) : notConnected(cause, { pool })
 }
 

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { hasMethod, memberOf } from '../../../../shared/unknown-values.ts'
+import { hasMethod, isError, memberOf } from '../../../../shared/unknown-values.ts'
 import type { PgClient, PgResult, PgStatement } from '../connection/driver-types.ts'
 import { bytesText } from '../connection/wire/array.ts'
 import { serverErrorIn } from '../transaction/library-causes.ts'
@@ -56,7 +56,7 @@ export function throughPrisma(tx: PrismaTransaction, schema: string): Pick<PgCli
       } catch (error) {
         if (memberOf(error, 'code') === PRISMA_CLOSED) throw notOpen('Prisma', error)
         const found = serverErrorIn(error)
-        throw found instanceof Error ? Object.assign(found, { schema }) : error
+        throw isError(found) ? Object.assign(found, { schema }) : error
       }
     },
   }
@@ -100,7 +100,7 @@ export function throughKysely(
         return resultOf(hasRows ? rows : Number(numAffectedRows))
       } catch (error) {
         // These errors of Kysely have no code.
-        const hasEnded = error instanceof Error && !('code' in error) && /\btransaction\b/i.test(error.message)
+        const hasEnded = isError(error) && !('code' in error) && /\btransaction\b/i.test(error.message)
         throw hasEnded ? notOpen(library, error) : error
       }
     },

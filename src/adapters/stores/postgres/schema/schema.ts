@@ -19,6 +19,7 @@ import { type Functions, functionsStep, type Revision, storedRevision } from './
 import { incompatibleDatabaseError } from './incompatible-databases.ts'
 import { sessionError } from './incompatible-settings.ts'
 import { statements } from './migrate.sql.ts'
+import { isError } from '../../../../shared/unknown-values.ts'
 
 /** What a release brings to a schema. */
 export interface Shipped {
@@ -91,7 +92,7 @@ export async function firstLook(
     return answer.value
   })
   // Thrown here, because `withClient` takes an error without an SQLSTATE for a lost connection.
-  if (look instanceof Error) throw look
+  if (isError(look)) throw look
   refuseSchema(look, shipped, address)
   return look
 }
@@ -205,7 +206,7 @@ export async function withClient<T>(
     return result
   } catch (error) {
     if (isOnceError(error, 'REPLICA_REFUSED')) connections.refusesWrites(client)
-    connections.release(client, error instanceof Error ? error : new Error('aborted'))
+    connections.release(client, isError(error) ? error : new Error('aborted'))
     if (signal?.aborted === true) throw error
     const named = ['connection', 'replica', 'privilege'].includes(classify(error))
     throw named ? toOnceError(error, 'reading or changing the tables', address) : error

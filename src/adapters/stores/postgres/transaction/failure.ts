@@ -8,6 +8,7 @@ import type { WorkFailure } from '../../../../contracts/store/operation/operatio
 import { classify, sqlState } from '../connection/classify.ts'
 import type { PostgresSettings } from '../connection/store-settings.ts'
 import { causesOf } from './library-causes.ts'
+import { isError } from '../../../../shared/unknown-values.ts'
 
 /** The transaction took longer than a limit that the application has set on its server: it would again. */
 const TIME_LIMIT = '25P04'
@@ -41,7 +42,7 @@ const LOSS_CODES = /^(ECONN|EPIPE|ETIMEDOUT|EHOST|ENET|CONNECTION_(CLOSED|DESTRO
 
 /** node-postgres reports a lost connection as a plain Error or a socket error. */
 function isDriverConnectionError(error: unknown): boolean {
-  if (!(error instanceof Error)) return false
+  if (!isError(error)) return false
   if ('code' in error && typeof error.code === 'string') return LOSS_CODES.test(error.code)
   return /^(Connection terminated|Client has encountered a connection error|Client was closed)/.test(error.message)
 }

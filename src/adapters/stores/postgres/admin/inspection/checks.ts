@@ -21,6 +21,7 @@ import { checkSchema, shippedFunctions, shippedMigrations, withClient } from '..
 import { statements as moveStatements } from '../move/move.sql.ts'
 import { FOUND, indexesOf, type Row, rightsOf, settingsOf, unloggedOf } from './check-findings.ts'
 import { statements } from './checks.sql.ts'
+import { isError } from '../../../../../shared/unknown-values.ts'
 
 const CONNECTIONS = { limit: 1, acquireTimeoutMs: 15_000, waitersMax: 1 }
 const STOPS = 'Processes of this release cannot start or store anything.'
@@ -78,7 +79,7 @@ export function postgresChecks(
         return { unchecked: 'This driver does not show whether a pooler is in between.' }
       return String(announced) === rows[0]?.['pid'] ? [] : [FOUND.pooler]
     }).catch((error: unknown) => {
-      const { message } = (isOnceError(error) && error.cause instanceof Error ? error.cause : error) as Error
+      const { message } = (isOnceError(error) && isError(error.cause) ? error.cause : error) as Error
       if (message.includes('statement pooling')) return [FOUND.statementPooler]
       throw error
     })
