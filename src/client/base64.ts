@@ -1,28 +1,18 @@
 /**
- * Base64, and the checksum that detects a damaged entry. Web APIs only: `Uint8Array.toBase64` is too new, and
- * `crypto.subtle` is missing on insecure pages.
+ * Base64, and the checksum that detects a damaged entry. The checksum is no hash, because `crypto.subtle` is missing on insecure pages.
  *
  * @module
  */
 
-/** So many arguments of `fromCharCode` are safe on every stack. */
-const CHUNK = 8_192
-
-export function toBase64(bytes: Uint8Array): string {
-  let binary = ''
-  for (let at = 0; at < bytes.length; at += CHUNK) {
-    binary += String.fromCharCode(...bytes.subarray(at, at + CHUNK))
-  }
-  return btoa(binary)
-}
-
-/** Undefined if the text is not base64 as `toBase64` writes it. */
+/** Undefined if the text is not padded base64. */
 export function fromBase64(text: string): Uint8Array<ArrayBuffer> | undefined {
-  if (!/^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/.test(text)) return undefined
-  const binary = atob(text)
-  const bytes = new Uint8Array(binary.length)
-  for (let at = 0; at < binary.length; at += 1) bytes[at] = binary.charCodeAt(at)
-  return bytes
+  try {
+    return Uint8Array.fromBase64(text, { lastChunkHandling: 'strict' })
+  } catch (error) {
+    // In a browser without the method, a sound entry must not count as damaged.
+    if (error instanceof TypeError) throw error
+    return undefined
+  }
 }
 
 const CRC_TABLE = Uint32Array.from({ length: 256 }, (_, index) => {

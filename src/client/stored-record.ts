@@ -7,7 +7,7 @@
  * @module
  */
 
-import { checksum, fromBase64, toBase64 } from './base64.ts'
+import { checksum, fromBase64 } from './base64.ts'
 import { type HeaderPairs, unfrozen } from './headers.ts'
 import { isKey } from './key.ts'
 import type { UnknownReason } from './result.ts'
@@ -62,7 +62,7 @@ const UNKNOWN = new Set<unknown>([
 export const isMethod = (value: unknown): boolean => typeof value === 'string' && METHODS.has(value)
 
 export function encodeRecord(record: OperationRecord): string {
-  const operation = JSON.stringify({ ...record, body: record.body === null ? null : toBase64(record.body) })
+  const operation = JSON.stringify({ ...record, body: record.body?.toBase64() ?? null })
   return `{"format":"${FORMAT}","version":${VERSION},"check":"${checksum(operation)}","operation":${operation}}`
 }
 
@@ -123,7 +123,7 @@ export function sameRequest(a: OperationRecord, b: OperationRecord): boolean {
 }
 
 function requestText({ key, method, url, headers, body, credentials, quotedKey }: OperationRecord): string {
-  return JSON.stringify([key, method, url, headers, body === null ? null : toBase64(body), credentials, quotedKey])
+  return JSON.stringify([key, method, url, headers, body?.toBase64() ?? null, credentials, quotedKey])
 }
 
 function parsed(text: string): Readonly<Record<string, unknown>> | undefined {

@@ -33,13 +33,11 @@ export function isLongInteger(value: unknown): value is bigint {
 
 /** As JSON.stringify, and writes a BigInt as its digits. */
 export function stringifyExactly(value: unknown): string {
-  const own = randomUUID()
-  const text = JSON.stringify(value, function (this: Record<string, unknown>, name, converted: unknown) {
+  return JSON.stringify(value, function (this: Record<string, unknown>, name, converted: unknown) {
     // Applications add a `toJSON` to BigInt, which has run by now.
     const member = typeof this[name] === 'bigint' ? this[name] : converted
-    return typeof member === 'bigint' ? `${own}${member}` : member
+    return typeof member === 'bigint' ? JSON.rawJSON(`${member}`) : member
   })
-  return text.replaceAll(new RegExp(`"${own}(-?\\d+)"`, 'g'), '$1')
 }
 
 /** Whether JSON.parse would round an integer in this text. */

@@ -15,8 +15,6 @@ import { addressIn, type Commit, projectWith } from '../released-code.ts'
 /** For the CommonJS among the packages. */
 const requireOf = (source: string): string =>
   `import { createRequire as programRequire } from 'node:module'; const require = programRequire(${JSON.stringify(source)});`
-/** Newer Node.js has one. Without it pg loads all of `fetch` to find out where it runs. */
-const NAVIGATOR = "globalThis.navigator ??= { userAgent: 'Node.js' };"
 
 const ownErrors: Plugin = {
   name: 'own-errors',
@@ -58,7 +56,7 @@ async function build(name: string, release: Commit | 'today', program: string): 
     // Graphile Worker would load TypeScript only for a configuration file.
     external: ['pg-native', 'typescript'],
     plugins: [ownAddresses, release === 'today' ? ownErrors : importsFrom(await projectWith(release))],
-    banner: { js: `${requireOf(source)}\n${NAVIGATOR}` },
+    banner: { js: requireOf(source) },
     logLevel: 'error',
   })
   await rename(outfile, program)

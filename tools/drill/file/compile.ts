@@ -40,7 +40,7 @@ export async function compile(path: string): Promise<Compiled> {
   if (!TYPESCRIPT.has(extname(path))) return asItIs(path)
   const esbuild = await esbuildOf(path)
   if (esbuild !== undefined) return bundled(path, esbuild)
-  if ('typescript' in process.features && process.features.typescript !== false) return asItIs(path)
+  if (process.features.typescript !== false) return asItIs(path)
   throw new TypeError(`${path} is a TypeScript file, which needs tsx. Run: npm install --save-dev tsx`)
 }
 

@@ -31,8 +31,6 @@ import { watchedSql } from './watched-sql.ts'
 
 /** The server's routines that report an outdated prepared statement. Outside a transaction the driver prepares it again. */
 const OUTDATED: readonly unknown[] = ['FetchPreparedStatement', 'RevalidateCachedQuery', 'transformAssignedExpr']
-const DISPOSE = (Reflect.get(Symbol, 'dispose') ?? 'dispose') as symbol
-const ASYNC_DISPOSE = (Reflect.get(Symbol, 'asyncDispose') ?? 'asyncDispose') as symbol
 
 type Connect = () => Promise<PgClient>
 
@@ -153,7 +151,7 @@ export class SqlWrapper implements Source, Viewer {
   async #reserve(connect: Connect = () => this.pool.connect()): Promise<Sql> {
     const client = await connect()
     const release = () => client.release()
-    const members = { release, [DISPOSE]: release, [ASYNC_DISPOSE]: async () => release() }
+    const members = { release, [Symbol.dispose]: release, [Symbol.asyncDispose]: async () => release() }
     return this.view((query) => settle(query, runInOne(this, client, query)), members)
   }
 

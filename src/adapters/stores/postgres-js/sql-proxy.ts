@@ -11,7 +11,7 @@ import type { Query, Sql } from './driver-types.ts'
 export type Send = (query: Query) => void
 
 /** They would pass by the transaction, and the driver's own transactions lack them too. */
-const ONLY_AT_ROOT: ReadonlySet<PropertyKey | undefined> = new Set<PropertyKey | undefined>([
+const ONLY_AT_ROOT: ReadonlySet<PropertyKey> = new Set<PropertyKey>([
   'begin',
   'reserve',
   'listen',
@@ -19,7 +19,7 @@ const ONLY_AT_ROOT: ReadonlySet<PropertyKey | undefined> = new Set<PropertyKey |
   'largeObject',
   'end',
   'close',
-  Reflect.get(Symbol, 'asyncDispose') as symbol | undefined,
+  Symbol.asyncDispose,
 ])
 
 export class View implements ProxyHandler<Sql> {

@@ -34,18 +34,15 @@ export interface Signals<Tx, Reference = JobName> {
    *
    * @throws {OnceError} OPERATION_IN_PROGRESS if the job stays locked; STORE_UNAVAILABLE; COMMIT_UNRESOLVED. Repeat it then.
    */
-  signal<T = unknown>(job: Reference, name: SignalName<T>, value: Given<T>): Promise<SignalAnswer>
+  signal<T = unknown>(job: Reference, name: SignalName<T>, value: NoInfer<T>): Promise<SignalAnswer>
   /** The same inside a transaction that you pass. @throws {OnceError} NOT_A_TRANSACTION. */
   signalIn<T = unknown>(
     tx: Tx | LibraryTransaction,
     job: Reference,
     name: SignalName<T>,
-    value: Given<T>,
+    value: NoInfer<T>,
   ): Promise<SignalAnswer>
 }
-
-/** Only the name decides the type. `NoInfer` would need TypeScript 5.4. */
-type Given<T> = [T][T extends unknown ? 0 : never]
 
 /** The kind whose jobs get the signals. */
 export interface Receiving<Tx> {

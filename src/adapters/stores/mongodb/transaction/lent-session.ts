@@ -45,7 +45,7 @@ export function lentSession(session: MongoSession & Internals, lender: Lender, m
     commitTransaction: async () => started.pop()?.end(),
     abortTransaction: rollBack,
     endSession: end,
-    [Symbol.for('nodejs.asyncDispose')]: end,
+    [Symbol.asyncDispose]: end,
     async withTransaction(work: (session: MongoSession) => Promise<unknown>) {
       start()
       const depth = started.length
