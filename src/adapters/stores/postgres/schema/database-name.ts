@@ -15,19 +15,17 @@ import { statements } from './database-name.sql.ts'
 export const STORE_NAME = `insert into :schema.migration (version, name, checksum, breaking) values (10000, 'database_name', pg_catalog.gen_random_uuid(), true);\n`
 
 /** `identity` is the same for all stores of a pool and schema, because an application may make one for each request. */
-const names = /* @__PURE__ */ new WeakMap<object, Promise<string> | string>()
+const names = /* @__PURE__ */ new WeakMap<object, Promise<string>>()
 
 export function databaseName(
   identity: object,
   runner: StatementRunner<PgClient>,
   schema: string,
-): Promise<string> | string {
+): Promise<string> {
   return names.getOrInsertComputed(identity, async () => {
     try {
       const { rows } = await runner.ask(statements(schema).databaseName(), 'reading the name of the database')
-      const name = String(rows[0]?.['name'])
-      names.set(identity, name)
-      return name
+      return String(rows[0]?.['name'])
     } catch (error) {
       names.delete(identity)
       throw error
