@@ -84,7 +84,8 @@ export async function runTransaction<Tx, T, R>(
   refuseNesting('once.transaction')
   if (settings.names !== undefined) requirePart(engine.parts, 'once.transaction: serializeBy', 'jobs')
   engine.horizons.stateCall('once.transaction', settings)
-  if (!isOurKey) await screenKey(engine, first, operation.key)
+  const screening = isOurKey ? undefined : screenKey(engine, first, operation.key)
+  if (screening !== undefined) await screening
   const finding = settle(engine, first, work, settings)
   // Runners, webhooks and streams know which of their errors are failures.
   const isOfPart = isOurKey || (options !== undefined && EVENT_NAME in options)

@@ -154,9 +154,9 @@ function isUsual<Tx>({ engine, wanted, settings, how, isOurKey }: Start<Tx>, wor
   return (isOurKey || !mayBeRefused) && expiredOf(engine, wanted.attempt, settings) === undefined
 }
 
-async function screen<Tx>({ engine, wanted, settings, how, isOurKey }: Start<Tx>, tx?: Tx): Promise<void> {
-  if (isOurKey) return
-  await screenKey(engine, wanted.attempt, wanted.key, { rule: settings.weakKeys, tx, changes: changesExisting(how) })
+function screen<Tx>({ engine, wanted, settings, how, isOurKey }: Start<Tx>, tx?: Tx): Promise<void> | undefined {
+  if (isOurKey) return undefined
+  return screenKey(engine, wanted.attempt, wanted.key, { rule: settings.weakKeys, tx, changes: changesExisting(how) })
 }
 
 function changesExisting({ latest, replaceInMs }: StartSettings): boolean {
@@ -213,7 +213,8 @@ async function admitted<Tx>(
   tx?: Tx,
 ): Promise<Started> {
   const { engine, name, wanted, settings, how } = start
-  await screen(start, tx)
+  const screening = screen(start, tx)
+  if (screening !== undefined) await screening
   // `latest` runs a key again on purpose.
   const expired = how.latest ? undefined : expiredOf(engine, wanted.attempt, settings)
   const delayed = (delayMs?: number) => storeWith(delayMs === undefined ? how : { delayMs, latest: false })
