@@ -5,7 +5,6 @@ import { explore, fakeProvider, passTime } from 'effectively-once/testing'
 import type pg from 'pg'
 import { openService, TABLES } from './subscriptions.ts'
 
-
 // #region explore
 test('each payment is booked or refunded', async ({ signal }) => {
   await explore({
