@@ -1,9 +1,19 @@
+import { runInNewContext } from 'node:vm'
 import pg from 'pg'
 import { describe, expect, it } from 'vitest'
 import { describeError, nameOfError } from '../../src/shared/error-name.ts'
 import { createDatabase } from '../support/database.ts'
 
 describe('the stored description of an error', () => {
+  it('names an error of another realm, and one of a class that never calls Error', () => {
+    const errors: unknown[] = [
+      runInNewContext('new RangeError()'),
+      Object.create(TypeError.prototype),
+      { name: 'Error' },
+    ]
+    expect(errors.map(nameOfError)).toEqual(['RangeError', 'TypeError', 'object'])
+  })
+
   it('names code, constraint and line of an error of PostgreSQL, and none of its values', async () => {
     const database = await createDatabase()
     const client = new pg.Client(database.url)

@@ -45,7 +45,9 @@ test('a server stops at the end of its block, and its data is removed', { timeou
     await using own = server
     await access(own.dataDir)
   }
-  await expect(new pg.Client({ connectionString: server.url }).connect()).rejects.toMatchObject({ code: 'ECONNREFUSED' })
+  await expect(new pg.Client({ connectionString: server.url }).connect()).rejects.toMatchObject({
+    code: 'ECONNREFUSED',
+  })
   await expect(access(server.dataDir)).rejects.toMatchObject({ code: 'ENOENT' })
 })
 
