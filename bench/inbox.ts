@@ -149,10 +149,7 @@ async function throughConsumer(
 ): Promise<number> {
   const before = await projected(pool)
   let applied = 0
-  let done: () => void = () => {}
-  const all = new Promise<void>((resolve) => {
-    done = resolve
-  })
+  const { promise: all, resolve: done } = Promise.withResolvers<void>()
   const consumer = once.consumer({
     name: 'bench',
     source: sourceAt(broker.url, queue),

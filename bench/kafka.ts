@@ -57,10 +57,7 @@ export async function startBenchKafka(): Promise<BenchBroker> {
     async consumeAll(topic, count, work) {
       const startedAt = performance.now()
       let left = count
-      let done: () => void = () => {}
-      const all = new Promise<void>((resolve) => {
-        done = resolve
-      })
+      const { promise: all, resolve: done } = Promise.withResolvers<void>()
       const stop = await read(topic, {
         async eachBatch({ batch: { messages } }) {
           const rest = messages.values()

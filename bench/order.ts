@@ -90,10 +90,7 @@ export async function orderSuite({ say, only, pairs = 9, messages }: SuiteOption
 /** `rate` waits for the last message, and returns the messages a second since its call. */
 function countdown(total: number): { count: (more: number) => void; rate: () => Promise<number> } {
   let left = total
-  let end = () => {}
-  const ended = new Promise<void>((resolve) => {
-    end = resolve
-  })
+  const { promise: ended, resolve: end } = Promise.withResolvers<void>()
   return {
     count(more) {
       left -= more

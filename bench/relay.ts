@@ -193,10 +193,7 @@ async function throughRelay(
   await bench.database.settle()
   const open = writer ? await openWriter(bench) : undefined
   let published = 0
-  let done: () => void = () => {}
-  const all = new Promise<void>((resolve) => {
-    done = resolve
-  })
+  const { promise: all, resolve: done } = Promise.withResolvers<void>()
   const relay = bench.once.relay({
     broker: brokerAt(bench.broker.url),
     history,

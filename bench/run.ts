@@ -207,10 +207,7 @@ async function told(from: ChildProcess, kind: string): Promise<Told> {
 
 /** CPU of this process and of the server while leases are held and nothing else happens, as a share of one core. */
 async function renewals(database: BenchDatabase, once: LiveOnce<pg.PoolClient>, say: Say): Promise<Result> {
-  let end: (value: null) => void = () => {}
-  const held = new Promise<null>((resolve) => {
-    end = resolve
-  })
+  const { promise: held, resolve: end } = Promise.withResolvers<null>()
   let started = 0
   const running = Array.from({ length: LEASES }, () =>
     once.run(operation(), async () => {

@@ -114,10 +114,7 @@ function partition(count: number, done: () => void): Source {
 }
 
 async function consume(count: number): Promise<void> {
-  let done: () => void = () => {}
-  const all = new Promise<void>((resolve) => {
-    done = resolve
-  })
+  const { promise: all, resolve: done } = Promise.withResolvers<void>()
   const consumer = once.consumer({
     name: 'orders',
     source: partition(count, done),

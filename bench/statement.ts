@@ -7,7 +7,7 @@
 
 import { execFile } from 'node:child_process'
 import { createWriteStream } from 'node:fs'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtempDisposable } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
@@ -83,34 +83,30 @@ export async function statementSuite({ say, messages: size = 1_000_000 }: SuiteO
 
 /** The whole command, with a file in the form of Stripe's balance report. */
 async function ofCommand(url: string, size: number) {
-  const folder = await mkdtemp(join(tmpdir(), 'effectively-once-statement-'))
-  const [file, now] = [join(folder, 'balance.csv'), new Date().toJSON().slice(0, 19).replace('T', ' ')]
+  await using folder = await mkdtempDisposable(join(tmpdir(), 'effectively-once-statement-'))
+  const [file, now] = [join(folder.path, 'balance.csv'), new Date().toJSON().slice(0, 19).replace('T', ' ')]
   function* text() {
     yield 'balance_transaction_id,created_utc,available_on_utc,currency,gross,fee,net,reporting_category,source_id,description\n'
     for (let n = 1; n <= size; n++) {
       yield `txn_3MiN3gLkdIwHu7ix${n},${now},${now},eur,12.50,0.43,12.07,charge,ch_${n},"Order ${n}, web shop"\n`
     }
   }
-  try {
-    await pipeline(text, createWriteStream(file))
-    const period = ['--from', '1d', '--to', new Date(Date.now() + 86_400_000).toJSON()]
-    const words = [fileURLToPath(new URL('cli/main.js', DIST)), 'compare', file, '--effect', 'charge', ...period]
-    const { stdout } = await promisify(execFile)(process.execPath, [
-      '--import',
-      USAGE,
-      ...words,
-      '--json',
-      '--database',
-      url,
-    ])
-    return Object.assign(
-      {},
-      ...stdout
-        .trim()
-        .split('\n')
-        .map((line) => JSON.parse(line)),
-    )
-  } finally {
-    await rm(folder, { recursive: true })
-  }
+  await pipeline(text, createWriteStream(file))
+  const period = ['--from', '1d', '--to', new Date(Date.now() + 86_400_000).toJSON()]
+  const words = [fileURLToPath(new URL('cli/main.js', DIST)), 'compare', file, '--effect', 'charge', ...period]
+  const { stdout } = await promisify(execFile)(process.execPath, [
+    '--import',
+    USAGE,
+    ...words,
+    '--json',
+    '--database',
+    url,
+  ])
+  return Object.assign(
+    {},
+    ...stdout
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line)),
+  )
 }

@@ -136,10 +136,7 @@ const throughRelay: Side = async ({ db, once, broker }, topic, count) => {
   }
   return async () => {
     let [startedAt, published] = [0, 0]
-    let done: (rate: number) => void = () => {}
-    const rate = new Promise<number>((resolve) => {
-      done = resolve
-    })
+    const { promise: rate, resolve: done } = Promise.withResolvers<number>()
     const relay = once.relay({
       broker: brokerAt(broker.url),
       onEvent: (event) => {
@@ -174,10 +171,7 @@ function throughConsumer(mode: 'batch' | 'each'): Side {
     const before = await orders.estimatedDocumentCount()
     return async () => {
       let applied = 0
-      let done: () => void = () => {}
-      const all = new Promise<void>((resolve) => {
-        done = resolve
-      })
+      const { promise: all, resolve: done } = Promise.withResolvers<void>()
       const consumer = once.consumer({
         name: 'bench',
         source: sourceAt(broker.url, queue),

@@ -11,8 +11,8 @@ import { detailsOf } from './error-details.ts'
 import { framesOf } from './error-name.ts'
 import { causeOf } from './error-text.ts'
 import type { Identity } from './events/event.ts'
-import type { WarningCode } from './warning-code.ts'
 import { isError } from './unknown-values.ts'
+import type { WarningCode } from './warning-code.ts'
 
 /** pino, `console`, or another object whose methods take the fields first, as those of pino do. */
 export interface Logger {

@@ -29,14 +29,8 @@ const storageOf = (kind: (typeof kinds)[number]): OperationStorage =>
 
 /** A request that waits in the server until it is let go. */
 function gate(): { step: Step; reached: Promise<void>; release: () => void } {
-  let reach = (): void => undefined
-  let release = (): void => undefined
-  const reached = new Promise<void>((resolve) => {
-    reach = resolve
-  })
-  const released = new Promise<void>((resolve) => {
-    release = resolve
-  })
+  const { promise: reached, resolve: reach } = Promise.withResolvers<void>()
+  const { promise: released, resolve: release } = Promise.withResolvers<void>()
   const step: Step = async (response) => {
     reach()
     await released

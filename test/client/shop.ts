@@ -123,14 +123,8 @@ export async function startShop(): Promise<Shop> {
     otherUrl,
     requests,
     hold(phase) {
-      let reach: () => void = () => undefined
-      let release: () => void = () => undefined
-      const reached = new Promise<void>((resolve) => {
-        reach = resolve
-      })
-      const released = new Promise<void>((resolve) => {
-        release = resolve
-      })
+      const { promise: reached, resolve: reach } = Promise.withResolvers<void>()
+      const { promise: released, resolve: release } = Promise.withResolvers<void>()
       gate = { phase, reach, released }
       return { reached, release }
     },

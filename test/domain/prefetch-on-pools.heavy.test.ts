@@ -156,10 +156,7 @@ describe.each([
     const watcher = new pg.Client(database.url)
     await watcher.connect()
     onTestFinished(() => watcher.end())
-    let unblock = () => {}
-    const blocked = new Promise<void>((resolve) => {
-      unblock = resolve
-    })
+    const { promise: blocked, resolve: unblock } = Promise.withResolvers<void>()
     let blockers = 0
     const kind = once.define(name, {
       ...PATIENT,

@@ -1,15 +1,15 @@
 /** Durations and instants in the options and waits that take them. */
 import { expect, test } from 'vitest'
+import { KAFKA_TOPIC_OPTIONS } from '../../src/adapters/brokers/kafka/options.ts'
+import { QUEUE_OPTIONS } from '../../src/adapters/brokers/rabbitmq/options.ts'
+import { SQS_QUEUE_OPTIONS } from '../../src/adapters/brokers/sqs/options.ts'
 import { idempotency } from '../../src/adapters/frameworks/fetch/index.ts'
+import { stripe } from '../../src/adapters/webhooks/index.ts'
 import { createOnce, type LiveOp } from '../../src/index.ts'
 import { DAY_MS } from '../../src/shared/time-units.ts'
 import { type DateLike, epochMsOf, millisecondsOf } from '../../src/shared/time-values.ts'
-import { memory } from '../../tools/memory/store/index.ts'
-import { KAFKA_TOPIC_OPTIONS } from '../../src/adapters/brokers/kafka/options.ts'
-import { SQS_QUEUE_OPTIONS } from '../../src/adapters/brokers/sqs/options.ts'
-import { QUEUE_OPTIONS } from '../../src/adapters/brokers/rabbitmq/options.ts'
-import { stripe } from '../../src/adapters/webhooks/index.ts'
 import { memoryBroker } from '../../tools/memory/broker/index.ts'
+import { memory } from '../../tools/memory/store/index.ts'
 
 const HOUR_MS = 3_600_000
 const JOB = { scope: 'acme', key: 'trial-7f3a', payload: null } as const

@@ -6,6 +6,7 @@
 
 import { availableParallelism } from 'node:os'
 import { relative, resolve } from 'node:path'
+import { isError } from '../../src/shared/unknown-values.ts'
 import { bounded } from '../../src/shared/waiting.ts'
 import { compile, load } from './file/compile.ts'
 import { uncaughtError } from './file/hook.ts'
@@ -19,7 +20,6 @@ import { stepsAtWork } from './run/polls.ts'
 import { openResources, type Resources } from './run/resources.ts'
 import { readToken, tokenOf, type Window, windowName } from './run/window.ts'
 import { refuseLiveKeys, refuseProduction } from './safety-checks.ts'
-import { isError } from '../../src/shared/unknown-values.ts'
 
 export type { DrillResult }
 

@@ -6,11 +6,11 @@
 
 import { CsvError, Parser } from 'csv-parse'
 import { parse } from 'csv-parse/sync'
+import { isError } from '../../src/shared/unknown-values.ts'
 import { type Cells, plain, type Table } from './cells.ts'
 import { jsonTable } from './json-lines.ts'
 import { LINE_BYTES_MAX, lineTooLong } from './lines.ts'
 import { StatementError } from './options.ts'
-import { isError } from '../../src/shared/unknown-values.ts'
 
 /** The header stands in these first lines. */
 const HEAD_LINES_MAX = 50

@@ -9,6 +9,7 @@ import type { WebhookPost, WebhookProvider } from '../../http/webhook/provider.t
 import { describeError, inOwnWords } from '../../shared/error-name.ts'
 import { choiceOption, functionOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
 import { DAY_MS } from '../../shared/time-units.ts'
+import type { DateLike } from '../../shared/time-values.ts'
 import {
   type Delivery,
   defineProvider,
@@ -21,7 +22,6 @@ import {
 import { type HeaderPart, type HmacSignature, hmacScheme } from './hmac.ts'
 import { isBrokenJson } from './malformed-body-checks.ts'
 import type { WebhookSecrets } from './secrets.ts'
-import type { DateLike } from '../../shared/time-values.ts'
 
 type Verify = (post: WebhookPost, secret: string) => boolean | Promise<boolean>
 

@@ -13,12 +13,12 @@ import { stringifyExactly } from '../../shared/exact-json.ts'
 import { excusedInBuild } from '../../shared/next-build.ts'
 import { booleanOption, functionOption, integerOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
 import { DAY_MS } from '../../shared/time-units.ts'
+import { type Duration, epochMsOf, millisecondsOf } from '../../shared/time-values.ts'
 import { utf8Post } from './convert-to-utf8.ts'
 import { matchingSecret, type Scheme } from './match-secret.ts'
 import { instantOf, payloadOf } from './payload.ts'
 import { LookedUpHashes } from './secret-hashes-for-workers.ts'
 import { type KeyMaker, readLookedUp, readSecrets, type Secret, type WebhookSecrets } from './secrets.ts'
-import { type Duration, epochMsOf, millisecondsOf } from '../../shared/time-values.ts'
 
 export { NO_MATCH, type Scheme } from './match-secret.ts'
 

@@ -6,9 +6,9 @@
  * @module
  */
 
+import { isError } from '../../shared/unknown-values.ts'
 import { objectAt, readMember, statusAt } from '../provider/error-members.ts'
 import { isFetched } from '../provider/fetch-response.ts'
-import { isError } from '../../shared/unknown-values.ts'
 
 /** The members in which clients keep the request. */
 const OF_REQUEST: ReadonlySet<string> = new Set(['config', 'options', 'req', 'request'])

@@ -4,9 +4,9 @@
  * @module
  */
 
+import type { Duration } from '../../shared/time-values.ts'
 import type { CallFacts } from '../payment/facts.ts'
 import type { AnswerKind, ProviderName, ProviderProfile } from '../provider/index.ts'
-import type { Duration } from '../../shared/time-values.ts'
 
 /**
  * What happens if a call gets no clear answer, so that it may or may not have taken effect. There is no default.

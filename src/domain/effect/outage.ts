@@ -5,10 +5,10 @@
  * @module
  */
 
+import { isError } from '../../shared/unknown-values.ts'
 import type { Classified } from '../provider/index.ts'
 import { isFailedFetch, isNetworkCode } from '../provider/network-failure.ts'
 import type { FailingReceivers } from './receivers.ts'
-import { isError } from '../../shared/unknown-values.ts'
 
 export interface CallFailure {
   readonly failure: Classified

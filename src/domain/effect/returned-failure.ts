@@ -7,12 +7,12 @@
  * @module
  */
 
+import { isError } from '../../shared/unknown-values.ts'
 import { objectAt, readMember, statusAt } from '../provider/error-members.ts'
 import { isFetched } from '../provider/fetch-response.ts'
 import { answerOf } from '../provider/index.ts'
 import { codeOf, isNetworkCode } from '../provider/network-failure.ts'
 import { statusOfResponse } from './client-response.ts'
-import { isError } from '../../shared/unknown-values.ts'
 
 export interface ReturnedFailure {
   /** In the shape of a thrown one. */

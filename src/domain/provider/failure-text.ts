@@ -10,12 +10,12 @@
 import { withoutData } from '../../shared/error-name.ts'
 import { causeOf, wordsOf } from '../../shared/error-text.ts'
 import { ERRORS, isOnceError, type OnceError } from '../../shared/errors.ts'
+import { isError } from '../../shared/unknown-values.ts'
 import { answerOf } from './answer-in-error.ts'
 import { codesIn, readBody } from './body-error-codes.ts'
 import { codeOf, NO_RESPONSE } from './network-failure.ts'
 import type { ProviderProfile } from './profile.ts'
 import { smtpFailureOf } from './smtp-failure.ts'
-import { isError } from '../../shared/unknown-values.ts'
 
 const CODES_MAX = 3
 const CODE = /^[\w.:#-]{1,64}$/

@@ -10,9 +10,9 @@
 import type { LaneLease, LaneStep, ReadResult } from '../../contracts/store/outbox/outbox-store.ts'
 import { causeOf } from '../../shared/error-text.ts'
 import { isOnceError } from '../../shared/errors.ts'
+import { isError } from '../../shared/unknown-values.ts'
 import { lookAgainMs, pause } from '../../shared/waiting.ts'
 import type { RelaySettings } from './options.ts'
-import { isError } from '../../shared/unknown-values.ts'
 
 /** Longest pause before the store is asked again: the lease runs on. Milliseconds. */
 const ASK_AGAIN_MAX_MS = 2_000

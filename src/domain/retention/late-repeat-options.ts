@@ -5,8 +5,8 @@
  */
 
 import { choice, duration, type Rule } from '../../shared/option-table.ts'
-import { RETENTION_MAX_MS } from './bounds.ts'
 import type { Duration } from '../../shared/time-values.ts'
+import { RETENTION_MAX_MS } from './bounds.ts'
 
 export type WhenExpired = 'report' | 'keep' | 'refuse' | 'ignore'
 

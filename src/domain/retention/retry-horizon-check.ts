@@ -9,8 +9,8 @@ import { duration as inWords } from '../../shared/format-duration.ts'
 import type { HorizonSource } from '../../shared/late-retry-cause.ts'
 import { duration, OptionTable, type Settings } from '../../shared/option-table.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from './bounds.ts'
 import { type Duration, millisecondsOf } from '../../shared/time-values.ts'
+import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from './bounds.ts'
 
 /**
  * Facts about your senders. An entry point with a `horizonMs` of its own ignores the two times.

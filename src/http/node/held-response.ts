@@ -91,8 +91,7 @@ export class HeldResponse implements Holder, Holding {
   readonly #outer: readonly HeaderEntry[]
   /** The work in which the handler runs. */
   readonly #work: object | undefined = currentWork()
-  #resolve: (produced: Produced) => void = () => {}
-  #reject: (error: Error) => void = () => {}
+  readonly #producing = Promise.withResolvers<Produced>()
   #phase: Phase = 'holding'
   #chunks: Uint8Array[] = []
   #size = 0
@@ -122,10 +121,7 @@ export class HeldResponse implements Holder, Holding {
   constructor(response: ServerResponse, options: HoldOptions) {
     this.#response = response
     this.#options = options
-    this.produced = new Promise((resolve, reject) => {
-      this.#resolve = resolve
-      this.#reject = reject
-    })
+    this.produced = this.#producing.promise
     this.#outer = headerEntries(response)
     this.#native = redirectMethods(response, this)
     this.#bytesMax = options.limits.responseBytesMax
@@ -407,7 +403,7 @@ export class HeldResponse implements Holder, Holding {
     if (this.#settled) return
     this.#settled = true
     this.result = produced
-    this.#resolve(produced)
+    this.#producing.resolve(produced)
   }
 
   /** Called by a broken pipe and by many error handlers. Nothing was sent yet, so the response can still be replaced. */
@@ -425,7 +421,7 @@ export class HeldResponse implements Holder, Holding {
     this.#settled = true
     // The guard may have stopped waiting.
     this.produced.catch(() => {})
-    this.#reject(error)
+    this.#producing.reject(error)
   }
 
   /** The handler, or its framework, closes it instead of answering; or the caller has gone, and that is hidden. */

@@ -13,13 +13,13 @@ import { causeOf, wordsOf } from '../../shared/error-text.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import type { WarningFacts } from '../../shared/logger.ts'
 import type { Reporter } from '../../shared/reporter.ts'
+import { isError } from '../../shared/unknown-values.ts'
 import type { RouteOptions } from '../options.ts'
 import { callSite } from './call-site.ts'
 import { OUTAGE_CODES, type Outage, outageOf } from './outage.ts'
 import { Overload } from './overload.ts'
 import { type Matched, routeOf } from './route-name.ts'
 import { SetupError } from './setup-error.ts'
-import { isError } from '../../shared/unknown-values.ts'
 
 /** The first bodies of a route, and later one in so many. */
 const SAMPLED = 100

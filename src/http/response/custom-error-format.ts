@@ -6,13 +6,13 @@
 
 import { inOwnWords } from '../../shared/error-name.ts'
 import { describe } from '../../shared/options.ts'
+import { isError } from '../../shared/unknown-values.ts'
 import type { Instead } from '../exchange.ts'
 import type { RouteRefusal } from '../options.ts'
 import type { Policy } from '../policy.ts'
 import type { RoutedRequest } from '../reports/warnings.ts'
 import { jsonResponse, type ProblemResponse } from './problem.ts'
 import type { HeaderList } from './response.ts'
-import { isError } from '../../shared/unknown-values.ts'
 
 /** Carries the code of a refusal whose body the client cannot read. Without it a client takes any 422 for the handler's. */
 export const REFUSAL = 'idempotency-refusal'

@@ -7,9 +7,9 @@
 import { Suspended } from '../../domain/effect/suspended.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { ERRORS, type ErrorCode, isOnceError, OnceError } from '../../shared/errors.ts'
+import { isError } from '../../shared/unknown-values.ts'
 import { OUTAGE_CODES } from '../reports/outage.ts'
 import type { Produced } from './response.ts'
-import { isError } from '../../shared/unknown-values.ts'
 
 const STORE_CODES: readonly ErrorCode[] = [...OUTAGE_CODES, 'COMMIT_UNRESOLVED', 'TOO_BUSY']
 const CAUSES_DEPTH_MAX = 4

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { WholeResponse } from '../response/response.ts'
 import type { DateLike } from '../../shared/time-values.ts'
+import type { WholeResponse } from '../response/response.ts'
 
 /** A request to a webhook route, without its body. */
 export interface WebhookRequest {

@@ -375,14 +375,8 @@ describe.each([
   })
 
   test('SC19, T5: a caller that hangs up before a parser after the guard has read is not taken for one without a body', async () => {
-    let reached = () => {}
-    let goOn = () => {}
-    const started = new Promise<void>((resolve) => {
-      reached = resolve
-    })
-    const gate = new Promise<void>((resolve) => {
-      goOn = resolve
-    })
+    const { promise: started, resolve: reached } = Promise.withResolvers<void>()
+    const { promise: gate, resolve: goOn } = Promise.withResolvers<void>()
     const app = create()
     app.set('env', 'test')
     app.post(

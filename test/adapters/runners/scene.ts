@@ -65,10 +65,7 @@ export async function openScene(): Promise<Scene> {
 
 /** A point that two sides of a test meet at. */
 export function latch(): { readonly opened: Promise<void>; open(): void } {
-  let open = () => {}
-  const opened = new Promise<void>((resolve) => {
-    open = resolve
-  })
+  const { promise: opened, resolve: open } = Promise.withResolvers<void>()
   return { opened, open: () => open() }
 }
 

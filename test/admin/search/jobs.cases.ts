@@ -12,8 +12,7 @@ async function openShop(harness: StoreHarness, isEncrypted = false) {
   const opened = await harness.open()
   const encryption = isEncrypted ? { current: 'a', keys: { a: randomBytes(32) } } : undefined
   const once = createOnce({ store: opened.store, quiet: true, purge: false, encryption })
-  let release = () => {}
-  const held = new Promise<void>((resolve) => (release = resolve))
+  const { promise: held, resolve: release } = Promise.withResolvers<void>()
   onTestFinished(async () => {
     release()
     await once.close()

@@ -55,10 +55,7 @@ describe.each(Object.entries(STORES))('ends of a consumer on %s', (name, harness
   })
 
   test('R31: stopping waits for running handlers and no longer, and hands everything else back', async () => {
-    let release = () => {}
-    const gate = new Promise<void>((resolve) => {
-      release = resolve
-    })
+    const { promise: gate, resolve: release } = Promise.withResolvers<void>()
     const ids = await scene.publish(...Array.from({ length: 5 }, () => ({})))
     const consumer = await scene.consume({
       concurrency: 1,
@@ -109,10 +106,7 @@ describe.each(Object.entries(STORES))('ends of a consumer on %s', (name, harness
 
   test('R31: a consumer that is stopped while it starts keeps no message', async () => {
     const source = scene.broker.source('orders')
-    let subscribed = () => {}
-    const late = new Promise<void>((resolve) => {
-      subscribed = resolve
-    })
+    const { promise: late, resolve: subscribed } = Promise.withResolvers<void>()
     let asked = false
     const stopped = scene.make({
       source: {

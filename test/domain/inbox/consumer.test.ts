@@ -136,10 +136,7 @@ describe.each(Object.entries(STORES))('consumer on %s', (name, harness) => {
   })
 
   test('B79, B69: a delivery that is lost before it starts is not started; its redelivery is', async () => {
-    let release = () => {}
-    const gate = new Promise<void>((resolve) => {
-      release = resolve
-    })
+    const { promise: gate, resolve: release } = Promise.withResolvers<void>()
     const started: string[] = []
     const ids = await scene.publish(...Array.from({ length: 6 }, (_, index) => ({ id: `m${index}` })))
     await scene.consume({
@@ -171,10 +168,7 @@ describe.each(Object.entries(STORES))('consumer on %s', (name, harness) => {
 
   test('B69, R31: an acknowledgement after the channel is gone is not a failure; the redelivery is recognised', async () => {
     let inside = false
-    let release = () => {}
-    const gate = new Promise<void>((resolve) => {
-      release = resolve
-    })
+    const { promise: gate, resolve: release } = Promise.withResolvers<void>()
     await scene.publish({ id: 'm' })
     const consumer = await scene.consume({
       handle: async ({ tx, message }) => {

@@ -8,10 +8,7 @@ import { eventually } from '../../support/eventually.ts'
 import { openScene, STORES, wrapped } from '../../support/scenes/inbox.ts'
 
 function latch(): { readonly opened: Promise<void>; open(): void } {
-  let open = () => {}
-  const opened = new Promise<void>((resolve) => {
-    open = resolve
-  })
+  const { promise: opened, resolve: open } = Promise.withResolvers<void>()
   return { opened, open: () => open() }
 }
 

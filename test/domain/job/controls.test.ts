@@ -38,10 +38,7 @@ test.each(['a worker', 'a caller'])('%s counts failures and crashes as attempts,
   const seen: unknown[] = []
   for (const end of ['fails', 'stops', 'crashes', 'succeeds']) {
     const once = open()
-    let reached = () => {}
-    const isRunning = new Promise<void>((resolve) => {
-      reached = resolve
-    })
+    const { promise: isRunning, resolve: reached } = Promise.withResolvers<void>()
     const kind = once.define('report', {
       backoff: { minMs: DAY_MS },
       handler: async ({ id, scope, attempt, signal }) => {

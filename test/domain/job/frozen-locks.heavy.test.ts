@@ -13,10 +13,7 @@ const LONG = { leaseMs: 3_600_000 }
 
 async function scene({ admin }: JobSetup) {
   await admin.query('create table stock (n int); insert into stock values (0)')
-  let thaw = () => {}
-  const thawed = new Promise<void>((resolve) => {
-    thaw = resolve
-  })
+  const { promise: thawed, resolve: thaw } = Promise.withResolvers<void>()
   const add = (once: LiveOnce<pg.PoolClient>, key: string, n: number, after?: Promise<void>) =>
     once.run(
       { scope: 'shop', key, payload: null },

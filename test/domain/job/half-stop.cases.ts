@@ -17,10 +17,7 @@ const SOON = { timeout: 20_000 }
 function scene() {
   const calls: string[] = []
   const seen = { waiting: 0, wasAborted: undefined as boolean | undefined }
-  let pass = () => {}
-  const passed = new Promise<void>((resolve) => {
-    pass = resolve
-  })
+  const { promise: passed, resolve: pass } = Promise.withResolvers<void>()
   const half = () => {
     seen.waiting += 1
     return passed

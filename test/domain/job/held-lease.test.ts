@@ -23,10 +23,7 @@ test('I5, SC7: an owner that was held up past its lease notices before it does a
 
 test('B25: a renewal counts from before it was sent', async () => {
   let answer: (answers: readonly RenewAnswer[]) => void = () => {}
-  let ask: () => void = () => {}
-  const asked = new Promise<void>((resolve) => {
-    ask = resolve
-  })
+  const { promise: asked, resolve: ask } = Promise.withResolvers<void>()
   const keeper = new LeaseKeeper(
     {
       renew: () =>

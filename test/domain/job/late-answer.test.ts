@@ -9,10 +9,7 @@ import { test } from './own-setup.ts'
 import { sendingKey } from './sending-key.ts'
 
 function latch() {
-  let open = () => {}
-  const opened = new Promise<void>((resolve) => {
-    open = resolve
-  })
+  const { promise: opened, resolve: open } = Promise.withResolvers<void>()
   return { open, opened }
 }
 

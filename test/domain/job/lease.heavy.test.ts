@@ -148,10 +148,7 @@ describe.concurrent('owners that go on', () => {
     const { port } = new URL(setup.url)
     const proxy = await tcpProxy({ target: { port: Number(port) } })
     const charge = chargeOf()
-    let started: () => void = () => {}
-    const isStarted = new Promise<void>((resolve) => {
-      started = resolve
-    })
+    const { promise: isStarted, resolve: started } = Promise.withResolvers<void>()
     let signal: AbortSignal | undefined
     const cutOff = setup.once(
       { connectionString: proxy.through(setup.url), connectionTimeoutMillis: 1_000 },

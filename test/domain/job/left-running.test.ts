@@ -33,10 +33,7 @@ test('I11: an answer that comes after the handler has failed is kept: the next a
   const key = randomUUID()
   const charge = chargeEffect(setup.at, { reference: key, delivery: 'at-most-once' }, { reconcile: undefined })
   let calls = 0
-  let failed = () => {}
-  const failure = new Promise<void>((resolve) => {
-    failed = resolve
-  })
+  const { promise: failure, resolve: failed } = Promise.withResolvers<void>()
   const effect: typeof charge = {
     ...charge,
     call: async (request, context) => {
@@ -80,22 +77,13 @@ test.each(['transaction', 'memo'] as const)(
     process.on('unhandledRejection', note)
     const once = setup.once()
     const key = randomUUID()
-    let begun = () => {}
-    const working = new Promise<void>((resolve) => {
-      begun = resolve
-    })
-    let goOn = () => {}
-    const givenBack = new Promise<void>((resolve) => {
-      goOn = resolve
-    })
+    const { promise: working, resolve: begun } = Promise.withResolvers<void>()
+    const { promise: givenBack, resolve: goOn } = Promise.withResolvers<void>()
     const work = async () => {
       begun()
       await givenBack
     }
-    let waited: (ended: unknown) => void = () => {}
-    const ended = new Promise((resolve) => {
-      waited = resolve
-    })
+    const { promise: ended, resolve: waited } = Promise.withResolvers<void>()
     const running = once.run({ scope: [...SCOPE, key], key, payload: key }, async (op) => {
       const step =
         kind === 'memo'

@@ -33,10 +33,7 @@ function failing() {
 function charging({ once, fault }: ReturnType<typeof failing>, error: Error) {
   const operation = { scope: 'outage', key: randomUUID(), payload: null }
   const calls = { made: 0 }
-  let call = () => {}
-  const called = new Promise<void>((resolve) => {
-    call = resolve
-  })
+  const { promise: called, resolve: call } = Promise.withResolvers<void>()
   const run = () =>
     once.run(
       operation,

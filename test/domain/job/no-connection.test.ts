@@ -26,14 +26,8 @@ function narrow(on = pool) {
   const store = postgres(on, { transactionsMax: 1, acquireTimeoutMs: 100 })
   const once = createOnce({ store })
   const hold = async (): Promise<() => Promise<unknown>> => {
-    let end = () => {}
-    const ended = new Promise<void>((resolve) => {
-      end = resolve
-    })
-    let began = () => {}
-    const begun = new Promise<void>((resolve) => {
-      began = resolve
-    })
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>()
+    const { promise: begun, resolve: began } = Promise.withResolvers<void>()
     const holding = once.transaction({ scope: 'hold', key: randomUUID(), payload: null }, async ({ tx }) => {
       await tx.query('select 1')
       began()

@@ -5,10 +5,7 @@ import { type MemoryTx, memory } from '../../../tools/memory/store/index.ts'
 import { eventually } from '../../support/eventually.ts'
 
 function gate() {
-  let open = () => {}
-  const opened = new Promise<void>((resolve) => {
-    open = resolve
-  })
+  const { promise: opened, resolve: open } = Promise.withResolvers<void>()
   return { open, opened }
 }
 

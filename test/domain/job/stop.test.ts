@@ -90,14 +90,8 @@ test('a run that is called after stop is refused and stores nothing', async () =
 test('a run that waits for another owner gives up when its process stops', async () => {
   const [once, other] = [setup.once(), setup.once()]
   const wanted = operation()
-  let end = () => {}
-  const ending = new Promise<void>((resolve) => {
-    end = resolve
-  })
-  let begin = () => {}
-  const begun = new Promise<void>((resolve) => {
-    begin = resolve
-  })
+  const { promise: ending, resolve: end } = Promise.withResolvers<void>()
+  const { promise: begun, resolve: begin } = Promise.withResolvers<void>()
   const first = other.run(wanted, async () => {
     begin()
     await ending
@@ -114,10 +108,7 @@ test('a run that waits for another owner gives up when its process stops', async
 
 /** A call that does not listen to its signal, and is answered a while after that has aborted. */
 function deafCharge(answered: (signal: AbortSignal) => Promise<unknown>) {
-  let call = () => {}
-  const called = new Promise<void>((resolve) => {
-    call = resolve
-  })
+  const { promise: called, resolve: call } = Promise.withResolvers<void>()
   const handler = (op: LiveOp<unknown>) =>
     op.effect('charge', {
       request: null,

@@ -127,10 +127,7 @@ describe.concurrent('without a listener of the part', () => {
 
   test('a late answer that proves a second charge names the command account', async () => {
     const { once, line } = observed(memory())
-    let answer = (_id: string) => {}
-    const late = new Promise((resolve) => {
-      answer = resolve
-    })
+    const { promise: late, resolve: answer } = Promise.withResolvers<string>()
     const call = vi.fn<() => unknown>(() => 'ch_2').mockReturnValueOnce(late)
     await once.define('bill', charging({ call, timeoutMs: 50, classify: () => 'transient' })).run(JOB)
     answer('ch_1')

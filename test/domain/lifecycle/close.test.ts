@@ -29,10 +29,7 @@ function scene() {
 test.for(['relay', 'listeners'])('the %s publish what the handlers add while they finish', async (publisher) => {
   const { once, broker, warnings } = scene()
   let waiting = 0
-  let finish = () => {}
-  const finishing = new Promise<void>((resolve) => {
-    finish = resolve
-  })
+  const { promise: finishing, resolve: finish } = Promise.withResolvers<void>()
   const held = () => {
     waiting += 1
     return finishing
@@ -89,8 +86,7 @@ test.for(['worker', 'schedule', 'relay', 'consumer', 'listeners'] as const)(
 
 test('a refused second start does not hide a starting worker from close', async () => {
   const store = memory()
-  let answer = () => {}
-  const answered = new Promise<void>((resolve) => (answer = resolve))
+  const { promise: answered, resolve: answer } = Promise.withResolvers<void>()
   store.check = () => answered
   const once = createOnce({ store, quiet: true })
   const worker = once.worker({ kinds: [once.define('plain', { handler() {} })] })

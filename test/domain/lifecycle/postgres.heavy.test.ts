@@ -105,8 +105,7 @@ const pool = new pg.Pool({ connectionString: process.argv[1] })
 const once = createOnce({ store: postgres(pool) })
 const broker = memoryBroker()
 for (const topic of ['first', 'last']) broker.queue(topic, { topics: [topic] })
-let begin
-const begun = new Promise((resolve) => (begin = resolve))
+const { promise: begun, resolve: begin } = Promise.withResolvers()
 const kind = once.define('slow', {
   async handler(op) {
     begin()

@@ -72,8 +72,7 @@ test('after the start, the last definition of a kind or schedule replaces the ot
 
 test('running jobs count against both concurrencies after the kinds have changed', async () => {
   const { once, ran } = appOn(memory())
-  let end = () => {}
-  const ended = new Promise<void>((resolve) => (end = resolve))
+  const { promise: ended, resolve: end } = Promise.withResolvers<void>()
   const define = (name: string, concurrency?: number) =>
     once.define(name, { concurrency, handler: () => Promise.all([Promise.resolve(ran.push(name)), ended]) })
   const working = await once.work({ concurrency: 3 })

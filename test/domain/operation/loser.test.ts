@@ -20,14 +20,8 @@ test.each(POOLS)(
     const proxy = await tcpProxy({ target: { port: Number(new URL(db.url).port) } })
     const pool = new pg.Pool({ connectionString: proxy.through(db.url), max: 4, ...config })
     const operation = { scope: 'loser', key: name, payload: null }
-    let finish = (): void => {}
-    let started = (): void => {}
-    const working = new Promise<void>((resolve) => {
-      started = resolve
-    })
-    const mayFinish = new Promise<void>((resolve) => {
-      finish = resolve
-    })
+    const { promise: working, resolve: started } = Promise.withResolvers<void>()
+    const { promise: mayFinish, resolve: finish } = Promise.withResolvers<void>()
     const winner = db.once().transaction(operation, async ({ tx }) => {
       const { rows } = await insertOrder(tx, name)
       started()

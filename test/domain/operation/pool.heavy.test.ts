@@ -295,10 +295,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
 
 test('TOO_BUSY: callers above transactionsMax wait in order and fail after acquireTimeoutMs', async () => {
   const once = db.once({ max: 5 }, { transactionsMax: 1, acquireTimeoutMs: 200 })
-  let free: () => void = () => {}
-  const held = new Promise<void>((resolve) => {
-    free = resolve
-  })
+  const { promise: held, resolve: free } = Promise.withResolvers<void>()
   const first = once.transaction({ scope, key: 'limit-1', payload: null }, async ({ tx }) => {
     await insertOrder(tx, 'limit')
     await held
@@ -329,10 +326,7 @@ test('TOO_BUSY: a pool that gives up earlier than we do bounds the wait in front
 test('signal: aborting ends the waiting of a loser and never the work of the owner', async () => {
   const once = db.once()
   const controller = new AbortController()
-  let free: () => void = () => {}
-  const held = new Promise<void>((resolve) => {
-    free = resolve
-  })
+  const { promise: held, resolve: free } = Promise.withResolvers<void>()
   let holdsKey = false
   const run = (signal?: AbortSignal) =>
     once.transaction(
@@ -363,14 +357,8 @@ test('signal: aborting ends the waiting of a loser and never the work of the own
 
 test('SC10: a waiting caller with another payload gets the mismatch while the first still runs', async () => {
   const once = db.once()
-  let free: () => void = () => {}
-  const held = new Promise<void>((resolve) => {
-    free = resolve
-  })
-  let started: () => void = () => {}
-  const running = new Promise<void>((resolve) => {
-    started = resolve
-  })
+  const { promise: held, resolve: free } = Promise.withResolvers<void>()
+  const { promise: running, resolve: started } = Promise.withResolvers<void>()
   const owner = once.transaction({ scope, key: 'mismatch', payload: 1 }, async ({ tx }) => {
     await insertOrder(tx, 'mismatch')
     started()

@@ -47,8 +47,7 @@ describe.skipIf(sharedMongo === undefined)('on MongoDB', () => {
 
 test('a row shows a hanging route, job and consumer until they end', async () => {
   const once = onceOn(postgres(await poolOf(10)))
-  let end = () => {}
-  const ended = new Promise<void>((resolve) => (end = resolve))
+  const { promise: ended, resolve: end } = Promise.withResolvers<void>()
   onTestFinished(() => end())
   const slow = { warnAfterMs: 100 }
   const broker = memoryBroker()

@@ -83,14 +83,8 @@ test('R37: a processor that dies in a chunk leaves neither its writes nor its po
 test('R37: a second processor finds the stream in progress, and continues after the first', async () => {
   const stream = { scope: 'etl', name: 'busy' }
   const [first, second] = [processor().once, processor().once]
-  let inside = () => {}
-  const working = new Promise<void>((resolve) => {
-    inside = resolve
-  })
-  let finish = () => {}
-  const finished = new Promise<void>((resolve) => {
-    finish = resolve
-  })
+  const { promise: working, resolve: inside } = Promise.withResolvers<void>()
+  const { promise: finished, resolve: finish } = Promise.withResolvers<void>()
   const chunk = first.chunk<number>(stream, async (context) => {
     const next = await load('busy', 9)(context)
     inside()

@@ -30,8 +30,7 @@ const REUSED = { code: 'IDEMPOTENCY_KEY_REUSED' }
 export async function countsEveryRepeat(once: LiveOnce<unknown>, modes: string[] = ['atomic', 'run']): Promise<void> {
   for (const mode of modes) {
     const key = `MARKER-${randomUUID()}`
-    let started = () => {}
-    const hasStarted = new Promise<void>((resolve) => (started = resolve))
+    const { promise: hasStarted, resolve: started } = Promise.withResolvers<void>()
     const post = routeOn(once, () => Promise.resolve(started()).then(() => busy), { mode, operation: mode })
     const busy: Promise<Response> = hasStarted.then(() => post(key))
     const statuses = [(await post(key)).status, (await busy).status]

@@ -255,10 +255,7 @@ async function overlapping(name: string, overlap: 'skip' | 'replace', first: (op
 }
 
 function latch(): { readonly opened: Promise<void>; open(): void } {
-  let open = () => {}
-  const opened = new Promise<void>((resolve) => {
-    open = resolve
-  })
+  const { promise: opened, resolve: open } = Promise.withResolvers<void>()
   return { opened, open: () => open() }
 }
 

@@ -51,10 +51,7 @@ async function store(name: string, inside: (client: pg.PoolClient) => Promise<un
 }
 
 function gate(): { readonly opened: Promise<void>; readonly open: () => void } {
-  let open = () => {}
-  const opened = new Promise<void>((resolve) => {
-    open = resolve
-  })
+  const { promise: opened, resolve: open } = Promise.withResolvers<void>()
   return { opened, open }
 }
 

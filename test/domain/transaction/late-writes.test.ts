@@ -10,8 +10,7 @@ const program = (branch: string) => `
   const once = createOnce({ store: memory(), onEvent: ({ code }) => code === 'call-not-awaited' && console.log(code) })
   const mail = once.define('mail', { key: (id) => id, handler() {} })
   const event = { topic: 'late', payload: null }
-  let open
-  const ended = new Promise((resolve) => (open = resolve))
+  const { promise: ended, resolve: open } = Promise.withResolvers()
   await once.transaction({ scope: 'shop', key: crypto.randomUUID(), payload: null }, ({ outbox }) => {
     ended.then(() => { ${branch} })
     return rejected('no')

@@ -68,11 +68,8 @@ async function serve<Tx>(
 
 test.concurrent('a silent handler is named before its time-out, unless its route is declared slow', async (t) => {
   const onOne = async (adapter: Adapter) => {
-    let answer = () => {}
+    const { promise: answered, resolve: answer } = Promise.withResolvers<void>()
     let started = 0
-    const answered = new Promise<void>((resolve) => {
-      answer = resolve
-    })
     const handler = () => {
       started++
       return answered.then(created)

@@ -179,14 +179,8 @@ test('R03, I4: over HTTP/2 a body without a length is compared, and the handler 
 })
 
 test('SC19: over HTTP/2 too a caller that hangs up changes nothing', async () => {
-  let started = () => {}
-  let goOn = () => {}
-  const reached = new Promise<void>((resolve) => {
-    started = resolve
-  })
-  const gate = new Promise<void>((resolve) => {
-    goOn = resolve
-  })
+  const { promise: reached, resolve: started } = Promise.withResolvers<void>()
+  const { promise: gate, resolve: goOn } = Promise.withResolvers<void>()
   await overHttp2(
     async (request) => {
       const text = await textOf(request)

@@ -103,10 +103,8 @@ test('B96: a slow event is answered when it is stored; its receiver may die then
   await first.kill()
 
   const once = db.once()
-  let [runs, goOn] = [0, (): void => {}]
-  const slow = new Promise<void>((resolve) => {
-    goOn = resolve
-  })
+  let runs = 0
+  const { promise: slow, resolve: goOn } = Promise.withResolvers<void>()
   const book = once.define('hook.book', {
     async handler(op, event: HookEvent) {
       runs += 1

@@ -24,10 +24,7 @@ const pool = new pg.Pool({
 pool.on('error', () => {})
 const queue = env['QUEUE'] ?? ''
 let settled = 0
-let allSettled = (): void => {}
-const done = new Promise<void>((resolve) => {
-  allSettled = resolve
-})
+const { promise: done, resolve: allSettled } = Promise.withResolvers<void>()
 // Without quiet, a slow run has a further step: the check for a relay.
 const consumer = projector(createOnce({ store: postgres(pool), quiet: true }), env['SHAPE'] as Shape, {
   name: env['CONSUMER'] ?? '',

@@ -18,10 +18,7 @@ const pool = new pg.Pool({ connectionString: env['DATABASE_URL'], max: 6, applic
 pool.on('error', () => {})
 let left = Number(env['PUBLISH'])
 let isParked = false
-let allDone = (): void => {}
-const done = new Promise<void>((resolve) => {
-  allDone = resolve
-})
+const { promise: done, resolve: allDone } = Promise.withResolvers<void>()
 const relay = createOnce({ store: postgres(pool) }).relay({
   broker: rabbitmq(() => amqp.connect(env['AMQP_URL'] ?? ''), { exchange: env['EXCHANGE'] ?? '' }),
   leaseMs: 1_500,

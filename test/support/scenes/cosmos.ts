@@ -60,10 +60,7 @@ export function isRead({ kind, container }: Request): boolean {
 /** Resolves for all callers after `count` of them have called. */
 export function meeting(count: number): () => Promise<void> {
   let arrived = 0
-  let open = () => {}
-  const opened = new Promise<void>((resolve) => {
-    open = resolve
-  })
+  const { promise: opened, resolve: open } = Promise.withResolvers<void>()
   return () => {
     arrived += 1
     if (arrived >= count) open()

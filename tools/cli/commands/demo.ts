@@ -6,13 +6,13 @@
 
 import { randomBytes } from 'node:crypto'
 import type { Command } from 'commander'
+import { isError } from '../../../src/shared/unknown-values.ts'
 import { serveChild } from '../demo/bridge.ts'
 import { hasPackage } from '../demo/drivers.ts'
 import { createShop, demoBroker, openServices, removeTopology, type ServiceSettings } from '../demo/services.ts'
 import { type DemoResult, holds, play, startDemoChild } from '../demo/story.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { refuseMongo } from '../mongodb.ts'
-import { isError } from '../../../src/shared/unknown-values.ts'
 
 interface DemoFlags {
   readonly console?: boolean

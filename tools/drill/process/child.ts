@@ -9,13 +9,13 @@ import { once } from 'node:events'
 import { createServer, type RequestListener, Server } from 'node:http'
 import { type AddressInfo, Server as NetServer } from 'node:net'
 import { connectionChecks } from '../../../src/shared/connection-checks.ts'
+import { isError } from '../../../src/shared/unknown-values.ts'
 import { exported } from '../file/exported.ts'
 import type { DrillFile } from '../file/format.ts'
 import { onExit } from './exit-cause.ts'
 import { useLoadCache } from './load-cache.ts'
 import { redirectOutgoing } from './outgoing.ts'
 import type { FromProcess, ProcessArguments, ToProcess } from './protocol.ts'
-import { isError } from '../../../src/shared/unknown-values.ts'
 
 const given = JSON.parse(process.argv[2] ?? '{}') as ProcessArguments
 const report = (message: FromProcess): void => {

@@ -7,6 +7,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { handled } from '../../../src/shared/unawaited.ts'
 import { bounded } from '../../../src/shared/waiting.ts'
 import { watchStopped } from '../../services/watchdog.ts'
 import { esbuildOf } from '../file/compile.ts'
@@ -141,17 +142,10 @@ class ForkedHandler implements HandlerProcess {
       })
     }
     this.#drained = new Promise((resolve) => child.once('close', resolve))
-    let loaded: () => void = () => {}
-    let failed: (error: Error) => void = () => {}
-    this.#loaded = new Promise((resolve, reject) => {
-      loaded = resolve
-      failed = reject
-    })
-    this.#loaded.catch(() => {})
-    let died: (cause: string) => void = () => {}
-    this.died = new Promise((resolve) => {
-      died = resolve
-    })
+    const { promise: loading, resolve: loaded, reject: failed } = Promise.withResolvers<void>()
+    this.#loaded = handled(loading)
+    const { promise: dying, resolve: died } = Promise.withResolvers<string>()
+    this.died = dying
     child.on('message', (raw) => {
       const message = raw as FromProcess
       switch (message.kind) {

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { isError } from '../../../src/shared/unknown-values.ts'
 import type { Count, DrillPlace, DrillProvider, DrillWorld } from '../file/format.ts'
 import { callHook } from '../file/hook.ts'
 import type { Drill } from '../file/validate.ts'
@@ -15,7 +16,6 @@ import { otherRoutes } from './other-routes.ts'
 import { type RedisServers, type RunRedis, withRedisUrl } from './redis.ts'
 import type { Uptime } from './uptime.ts'
 import type { Vhost } from './vhost.ts'
-import { isError } from '../../../src/shared/unknown-values.ts'
 
 export interface Sandbox {
   readonly route: Route

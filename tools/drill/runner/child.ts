@@ -4,11 +4,11 @@
  * @module
  */
 
+import { isError } from '../../../src/shared/unknown-values.ts'
 import { type DrillChange, type DrillOptions, replayDrill, watchedDrill } from '../drill.ts'
 import { type DrillResult, isFailure } from '../result.ts'
 import { interruptedText } from './lines.ts'
 import type { FromDrill, Task, ToDrill } from './protocol.ts'
-import { isError } from '../../../src/shared/unknown-values.ts'
 
 /** A function of the drill file that hangs cannot be cancelled. The watchdogs then stop the private servers. */
 const CLEAN_UP_MS = 30_000
@@ -44,8 +44,7 @@ async function run(task: Task, given: DrillOptions): Promise<void> {
       : replayDrill(task.token, task.folder, options))
     await send({ kind: 'result', result })
   } catch (thrown) {
-    const error: Error & { readonly result?: DrillResult } =
-      isError(thrown) ? thrown : new Error(String(thrown))
+    const error: Error & { readonly result?: DrillResult } = isError(thrown) ? thrown : new Error(String(thrown))
     const cause = isError(error.cause) ? error.cause.stack : undefined
     await send({ kind: 'error', name: error.name, message: error.message, cause, result: error.result })
   }

@@ -29,8 +29,8 @@ export function createQueueHandover(queues: readonly string[]): QueueHandover {
   return {
     handOver(queue) {
       if (!unused.delete(queue)) return undefined
-      let declared = (): void => {}
-      declaring.set(queue, new Promise((resolve) => (declared = resolve)))
+      const { promise, resolve: declared } = Promise.withResolvers<void>()
+      declaring.set(queue, promise)
       return declared
     },
     async use(queue) {

@@ -15,6 +15,7 @@ import type { ProviderProfile } from '../../../src/domain/provider/index.ts'
 import { randomUUID } from '../../../src/shared/crypto.ts'
 import { STOPS_AT_DISPOSAL } from '../../../src/shared/disposal.ts'
 import { choiceOption, integerOption, refuseUnknownOptions } from '../../../src/shared/options.ts'
+import { isError } from '../../../src/shared/unknown-values.ts'
 import { type ControlCommand, obey } from './control.ts'
 import type { ProviderFault, SeededFaults } from './fault.ts'
 import { type Ending, handleRequest } from './handle-request.ts'
@@ -24,7 +25,6 @@ import { type Mode, modeOf, PROVIDER_KEYS, type ProviderKeys } from './mode.ts'
 import { bodyOf } from './request-body.ts'
 import { type HeldFilter, type HeldRequest, Provider, type ProviderState } from './state.ts'
 import type { WaitOptions } from './wait-until.ts'
-import { isError } from '../../../src/shared/unknown-values.ts'
 
 export interface FakeProviderOptions {
   /** How the provider treats idempotency keys. Default `stripe-v1`. */

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { reasonOf } from '../kit/error-text.ts'
 import { isError } from '../../../shared/unknown-values.ts'
+import { reasonOf } from '../kit/error-text.ts'
 
 /** Error codes of Kafka's protocol. */
 export const CODES = {

@@ -4,11 +4,20 @@
  * @module
  */
 
-import { AS_GIVEN, backoff, choice, duration, integer, OptionTable, type Rows, type Settings } from '../../../shared/option-table.ts'
+import {
+  AS_GIVEN,
+  backoff,
+  choice,
+  duration,
+  integer,
+  OptionTable,
+  type Rows,
+  type Settings,
+} from '../../../shared/option-table.ts'
+import type { Duration } from '../../../shared/time-values.ts'
 import type { Backoff } from '../../../shared/waiting.ts'
 import type { AmqpConnect } from './amqp.ts'
 import { checkedTopology, type Topology } from './topology.ts'
-import type { Duration } from '../../../shared/time-values.ts'
 
 export interface RabbitConnectOptions {
   /** Exchanges and queues to declare on every connection, in this order. Default: none, because they already exist. */

@@ -17,6 +17,7 @@ import type {
 } from '../../../contracts/broker/contract.ts'
 import { microtask } from '../../../shared/fake-timer-safe-waits.ts'
 import { integerOption } from '../../../shared/options.ts'
+import { isError } from '../../../shared/unknown-values.ts'
 import { reasonOf } from '../kit/error-text.ts'
 import { CLOSED_BY_USER, Link } from '../kit/reconnecting-link.ts'
 import { settleSoon, type Ticket, Unconfirmed } from '../kit/unconfirmed.ts'
@@ -29,7 +30,6 @@ import { ForbiddenTopics } from './forbidden-topics.ts'
 import { encode, type WireLimits } from './message.ts'
 import type { ConnectOptions } from './options.ts'
 import { Nacks } from './repeated-nack-detection.ts'
-import { isError } from '../../../shared/unknown-values.ts'
 
 /** An accepted message, without its content: thousands of them are alive at once. */
 interface Entry extends Ticket {

@@ -5,8 +5,8 @@
  */
 
 import type { PublishResult } from '../../../contracts/broker/contract.ts'
-import { reasonOf } from '../kit/error-text.ts'
 import { isError } from '../../../shared/unknown-values.ts'
+import { reasonOf } from '../kit/error-text.ts'
 
 /** The code of a `ServiceBusError`. For `GeneralError` the client puts the service's own code before the message. */
 export function codeOf(error: unknown): string | undefined {

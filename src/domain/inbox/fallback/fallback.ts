@@ -20,6 +20,7 @@ import { describeError, isOwnError } from '../../../shared/error-name.ts'
 import { sourceOf } from '../../../shared/error-source.ts'
 import { isOnceError, OnceError } from '../../../shared/errors.ts'
 import { originalOf } from '../../../shared/on-error.ts'
+import { isError } from '../../../shared/unknown-values.ts'
 import { failureText, placeIn, withPlace } from '../../stored/failure-text.ts'
 import { type AttemptResult, isStoreUnavailable } from '../apply/attempt.ts'
 import type { Replies } from '../apply/replies.ts'
@@ -32,7 +33,6 @@ import type { MessageEvents } from './message-events.ts'
 import { judgeMismatch } from './mismatch.ts'
 import { isRetriedByHost, limitsFor, returned } from './retry-by-host.ts'
 import { isOutage } from './schema-registry-outage.ts'
-import { isError } from '../../../shared/unknown-values.ts'
 
 /**
  * Why a message was not applied. `exhausted`: the process died during its last permitted attempt. `expired`: it is older than

@@ -178,10 +178,7 @@ describe.skipIf(!canStartNode)('RabbitMQ node of our own', () => {
 
   test('B55: a connect function that never answers is given up in time, and its late connection is closed', async () => {
     const here = world()
-    let late: (() => void) | undefined
-    const held = new Promise<void>((resolve) => {
-      late = resolve
-    })
+    const { promise: held, resolve: late } = Promise.withResolvers<void>()
     let calls = 0
     let closed = false
     const publisher = rabbitmq(
@@ -201,7 +198,7 @@ describe.skipIf(!canStartNode)('RabbitMQ node of our own', () => {
     await publisher.ready(within())
     // On a busy machine a real connection may miss the limit too.
     const callsWhenReady = calls
-    late?.()
+    late()
     await eventually('the late connection is closed', () => closed)
     expect(calls).toBe(callsWhenReady)
   })

@@ -20,10 +20,7 @@ const sizesOf = ({ proxy }: SqsScene) => proxy.calls(SEND).map(({ entries }) => 
 const seen = ({ events }: SqsScene, name: string) => eventually(name, () => events.some(({ event }) => event === name))
 
 function gate(): { readonly opened: Promise<void>; readonly open: () => void } {
-  let open = () => {}
-  const opened = new Promise<void>((resolve) => {
-    open = resolve
-  })
+  const { promise: opened, resolve: open } = Promise.withResolvers<void>()
   return { opened, open }
 }
 

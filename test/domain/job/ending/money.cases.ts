@@ -256,10 +256,7 @@ export function moneyCases(open: () => Shop): void {
 
   test('a work that is registered after the rejection does not run, and its step is listed', async () => {
     const shop = open()
-    let wake = () => {}
-    const woken = new Promise<void>((resolve) => {
-      wake = resolve
-    })
+    const { promise: woken, resolve: wake } = Promise.withResolvers<void>()
     await shop.once.run(shop.job, async (op) => {
       await write('hold')(op)
       const late = woken.then(() => op.onRejected('free', () => shop.apply('free')))

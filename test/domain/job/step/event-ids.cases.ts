@@ -94,7 +94,7 @@ export function eventIdTests(open: () => Promise<unknown>): void {
   const ofTick = async (at: number, options?: object) => {
     const store = (await open()) as Store<unknown>
     // The stores stand for restores of one backup, which has their name.
-    store.jobs.databaseName = () => 'restored'
+    store.jobs.databaseName = async () => 'restored'
     const once = onceOn(store, options)
     const ids: string[] = []
     const handler = (op: Op, _payload: string) =>

@@ -6,6 +6,7 @@
  */
 
 import type { HistoryRow, HistoryStore } from '../../../../contracts/store/admin/outbox-history.ts'
+import { isError } from '../../../../shared/unknown-values.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import { classify } from '../connection/classify.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
@@ -15,7 +16,6 @@ import { WITHOUT_CONTENT } from '../outbox/parking.ts'
 import { seqOf } from '../outbox/seq.ts'
 import { OutboxCalls } from '../outbox/snapshot-calls.ts'
 import { AUDIT, audit } from '../schema/audit-log-documents.ts'
-import { isError } from '../../../../shared/unknown-values.ts'
 
 const READING = 'reading the history of the outbox'
 const ACT = 'history.resend'

@@ -4,10 +4,10 @@
  * @module
  */
 
+import { isError } from '../../../../shared/unknown-values.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import { classify, codeOf } from '../connection/classify.ts'
 import type { Document } from '../driver-types.ts'
-import { isError } from '../../../../shared/unknown-values.ts'
 
 /** As `listIndexes` describes it. */
 interface Index {

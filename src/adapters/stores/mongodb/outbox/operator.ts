@@ -12,6 +12,7 @@ import type {
   QuarantineReason,
 } from '../../../../contracts/store/outbox/outbox-store.ts'
 import type { PurgeBatch, Purged } from '../../../../contracts/store/purge.ts'
+import { isError } from '../../../../shared/unknown-values.ts'
 import { fewAtATime } from '../../documents/bounded-concurrency.ts'
 import { classify } from '../connection/classify.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
@@ -23,7 +24,6 @@ import type { MongoLanes } from './lanes.ts'
 import { PARKING_FIELDS, WITHOUT_CONTENT } from './parking.ts'
 import { seqOf } from './seq.ts'
 import type { OutboxCalls } from './snapshot-calls.ts'
-import { isError } from '../../../../shared/unknown-values.ts'
 
 type Redriving = Parameters<OutboxStore['redrive']>[1]
 

@@ -8,8 +8,8 @@
 import { workInTransaction } from '../../../../domain/transaction/current-work.ts'
 import { filter, filtered } from '../../../../domain/transaction/late-writes.ts'
 import { isOnceError } from '../../../../shared/errors.ts'
-import { classify, hasLabel, nameOf } from '../connection/classify.ts'
 import { isError } from '../../../../shared/unknown-values.ts'
+import { classify, hasLabel, nameOf } from '../connection/classify.ts'
 
 /** The driver's errors for a call after the end of the transaction. */
 const SESSION_ENDED =

@@ -9,9 +9,9 @@
 
 import { describeError } from '../../../../shared/error-name.ts'
 import { wordsOf } from '../../../../shared/error-text.ts'
+import { isError } from '../../../../shared/unknown-values.ts'
 import { nameOf, sqlState } from './classify.ts'
 import { type DatabaseAddress, isEmbedded, isUnreadable, URL_FORM } from './database-address.ts'
-import { isError } from '../../../../shared/unknown-values.ts'
 
 export interface Diagnosis {
   /** For example `database "shpo" does not exist (3D000)`. */

@@ -6,13 +6,13 @@
  */
 
 import { OnceError } from '../../../../shared/errors.ts'
+import { isError } from '../../../../shared/unknown-values.ts'
 import { poolMax } from '../options.ts'
 import { serverAt } from './database-address.ts'
 import { SILENT_SERVER } from './diagnosis.ts'
 import { notConnected } from './errors.ts'
 import { holdersOf } from './pool-holders.ts'
 import { clientsOf } from './wire/pool-clients.ts'
-import { isError } from '../../../../shared/unknown-values.ts'
 
 /** The message of pg-pool if a caller has waited in its queue for `connectionTimeoutMillis`. */
 const QUEUE_TIMEOUT = 'timeout exceeded when trying to connect'

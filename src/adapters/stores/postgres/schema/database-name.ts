@@ -17,11 +17,7 @@ export const STORE_NAME = `insert into :schema.migration (version, name, checksu
 /** `identity` is the same for all stores of a pool and schema, because an application may make one for each request. */
 const names = /* @__PURE__ */ new WeakMap<object, Promise<string>>()
 
-export function databaseName(
-  identity: object,
-  runner: StatementRunner<PgClient>,
-  schema: string,
-): Promise<string> {
+export function databaseName(identity: object, runner: StatementRunner<PgClient>, schema: string): Promise<string> {
   return names.getOrInsertComputed(identity, async () => {
     try {
       const { rows } = await runner.ask(statements(schema).databaseName(), 'reading the name of the database')

@@ -7,6 +7,7 @@
 import type { AppliedMigration, MigrationFile } from '../../../../contracts/store/migration.ts'
 import { isOnceError, OnceError } from '../../../../shared/errors.ts'
 import { quoted, SCHEMA_DEFAULT, schemaName } from '../../../../shared/identifier.ts'
+import { isError } from '../../../../shared/unknown-values.ts'
 import { bounded } from '../../../../shared/waiting.ts'
 import { type MigrationPlan, parseMigration, planMigrations } from '../../kit/migration-plan.ts'
 import { classify } from '../connection/classify.ts'
@@ -19,7 +20,6 @@ import { type Functions, functionsStep, type Revision, storedRevision } from './
 import { incompatibleDatabaseError } from './incompatible-databases.ts'
 import { sessionError } from './incompatible-settings.ts'
 import { statements } from './migrate.sql.ts'
-import { isError } from '../../../../shared/unknown-values.ts'
 
 /** What a release brings to a schema. */
 export interface Shipped {

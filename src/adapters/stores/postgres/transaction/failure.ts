@@ -5,10 +5,10 @@
  */
 
 import type { WorkFailure } from '../../../../contracts/store/operation/operation-store.ts'
+import { isError } from '../../../../shared/unknown-values.ts'
 import { classify, sqlState } from '../connection/classify.ts'
 import type { PostgresSettings } from '../connection/store-settings.ts'
 import { causesOf } from './library-causes.ts'
-import { isError } from '../../../../shared/unknown-values.ts'
 
 /** The transaction took longer than a limit that the application has set on its server: it would again. */
 const TIME_LIMIT = '25P04'

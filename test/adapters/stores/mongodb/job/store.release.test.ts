@@ -234,10 +234,7 @@ describe.skipIf(sharedMongo === undefined).each([
 
 /** Holds the driver's next COMMIT back, as a frozen process would. */
 function holdNextCommit(): { readonly reached: Promise<ClientSession>; release(): void } {
-  let release = () => {}
-  const released = new Promise<void>((resolve) => {
-    release = resolve
-  })
+  const { promise: released, resolve: release } = Promise.withResolvers<void>()
   const spy = vi.spyOn(ClientSession.prototype, 'commitTransaction')
   onTestFinished(() => spy.mockRestore())
   const reached = new Promise<ClientSession>((resolve) => {

@@ -64,10 +64,7 @@ test('a spy on a guarded pool sees its queries, and the pool is guarded during a
 test('a callback that waits for a client does not join the work that releases one', async () => {
   const pool = guardedPool(plain)
   const early = await pool.connect()
-  let begin = () => {}
-  const waiting = new Promise<void>((resolve) => {
-    begin = resolve
-  })
+  const { promise: waiting, resolve: begin } = Promise.withResolvers<void>()
   const elsewhere = waiting.then(
     () =>
       new Promise((resolve) => {

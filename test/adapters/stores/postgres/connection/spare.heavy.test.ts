@@ -21,8 +21,8 @@ function open(url = database.url, answerTimeoutMs?: number, max = 5) {
 
   /** Starts eight transactions. Each sends `second` after `finish` has been called. */
   function rush(second: () => Promise<unknown> = () => outside(() => pool.query('select'))) {
-    let [begun, proceed] = [0, () => {}]
-    const gate = new Promise<void>((resolve) => (proceed = resolve))
+    let begun = 0
+    const { promise: gate, resolve: proceed } = Promise.withResolvers<void>()
     const work = () => {
       begun += 1
       return gate.then(second)

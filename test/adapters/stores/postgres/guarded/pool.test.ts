@@ -610,10 +610,7 @@ test('a guarded pool that is not the pool of the store is refused inside a work'
 test('a connection that was opened during a work does not bring the callbacks of others into its transaction', async () => {
   const pool = guardedPool(new pg.Pool({ connectionString: database.url, max: 2 }))
   const once = createOnce({ store: postgres(pool) })
-  let open = () => {}
-  const opened = new Promise<void>((resolve) => {
-    open = resolve
-  })
+  const { promise: opened, resolve: open } = Promise.withResolvers<void>()
   const elsewhere = opened
     .then(() => pool.connect())
     .then(

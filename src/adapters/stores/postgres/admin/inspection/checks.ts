@@ -6,6 +6,7 @@
 
 import type { Check, Finding } from '../../../../../contracts/store/admin/doctor-checks.ts'
 import { isOnceError } from '../../../../../shared/errors.ts'
+import { isError } from '../../../../../shared/unknown-values.ts'
 import { findingOf, refusalOf } from '../../../kit/doctor-findings.ts'
 import { sqlState } from '../../connection/classify.ts'
 import { Connections } from '../../connection/connection-limiter.ts'
@@ -21,7 +22,6 @@ import { checkSchema, shippedFunctions, shippedMigrations, withClient } from '..
 import { statements as moveStatements } from '../move/move.sql.ts'
 import { FOUND, indexesOf, type Row, rightsOf, settingsOf, unloggedOf } from './check-findings.ts'
 import { statements } from './checks.sql.ts'
-import { isError } from '../../../../../shared/unknown-values.ts'
 
 const CONNECTIONS = { limit: 1, acquireTimeoutMs: 15_000, waitersMax: 1 }
 const STOPS = 'Processes of this release cannot start or store anything.'
