@@ -109,7 +109,7 @@ test('each horizon and each retention of a broker takes a duration', async () =>
   const days = (await once.admin.horizons()).map(({ retentionMs, horizonMs }) =>
     [retentionMs, horizonMs].map((ms) => Math.floor(ms / DAY_MS)),
   )
-  expect(days.toSorted()).toEqual([41, 50, 60, 70].map((each) => [each, each]))
+  expect(days).toEqual([41, 50, 60, 70].map((each) => [each, each]))
   expect([
     KAFKA_TOPIC_OPTIONS.read('kafkaTopic', { group: 'billing', topicRetentionMs: { days: 3 } }).topicRetentionMs,
     SQS_QUEUE_OPTIONS.read('sqsQueue', { queueRetentionMs: { days: 3 } }).queueRetentionMs,

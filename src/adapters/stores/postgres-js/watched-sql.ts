@@ -7,7 +7,7 @@
 
 import type { Socket } from 'node:net'
 import { atNextConnect } from '../../../patches/find-socket.ts'
-import { backgroundPause, microtask } from '../../../shared/fake-timer-safe-waits.ts'
+import { backgroundPause } from '../../../shared/fake-timer-safe-waits.ts'
 import { handled } from '../../../shared/unawaited.ts'
 import { memberOf } from '../../../shared/unknown-values.ts'
 import type { Asker, Wait, WatchedPool } from '../postgres/connection/silent-connections.ts'
