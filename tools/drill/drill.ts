@@ -6,6 +6,7 @@
 
 import { availableParallelism } from 'node:os'
 import { relative, resolve } from 'node:path'
+import { isError } from '../../src/shared/unknown-values.ts'
 import { bounded } from '../../src/shared/waiting.ts'
 import { compile, load } from './file/compile.ts'
 import { uncaughtError } from './file/hook.ts'
@@ -181,7 +182,7 @@ async function conduct(task: Task, options: DrillOptions, use: Use): Promise<Dri
   const result = collector.result()
   if (collector.failure === undefined) return result
   const { error } = collector.failure
-  const thrown = error instanceof Error ? error : new Error(String(error), { cause: error })
+  const thrown = isError(error) ? error : new Error(String(error), { cause: error })
   // Not enumerable, because test runners print every member of an error.
   Reflect.defineProperty(thrown, 'result', { value: result, configurable: true })
   throw thrown

@@ -6,6 +6,7 @@
 
 import { CsvError, Parser } from 'csv-parse'
 import { parse } from 'csv-parse/sync'
+import { isError } from '../../src/shared/unknown-values.ts'
 import { type Cells, plain, type Table } from './cells.ts'
 import { jsonTable } from './json-lines.ts'
 import { LINE_BYTES_MAX, lineTooLong } from './lines.ts'
@@ -97,7 +98,7 @@ async function* csvRows(
   const feed = async (text?: string): Promise<Cells[]> => {
     const error = await new Promise((done) => (text === undefined ? parser.end(done) : parser.write(text, done)))
     if (error instanceof CsvError) throw (error.code === 'CSV_MAX_RECORD_SIZE' ? lineTooLong : badQuote)(nextLine())
-    if (error instanceof Error) throw error
+    if (isError(error)) throw error
     const finished = rows
     rows = []
     return finished

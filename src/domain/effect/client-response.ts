@@ -6,7 +6,8 @@
  * @module
  */
 
-import { isError, objectAt, readMember, statusAt } from '../provider/error-members.ts'
+import { isError } from '../../shared/unknown-values.ts'
+import { objectAt, readMember, statusAt } from '../provider/error-members.ts'
 import { isFetched } from '../provider/fetch-response.ts'
 
 /** The members in which clients keep the request. */

@@ -7,7 +7,8 @@
  * @module
  */
 
-import { isError, objectAt, readMember, statusAt } from '../provider/error-members.ts'
+import { isError } from '../../shared/unknown-values.ts'
+import { objectAt, readMember, statusAt } from '../provider/error-members.ts'
 import { isFetched } from '../provider/fetch-response.ts'
 import { answerOf } from '../provider/index.ts'
 import { codeOf, isNetworkCode } from '../provider/network-failure.ts'

@@ -6,6 +6,7 @@
 
 import type { Release } from '../../contracts/store/job/job-store.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
+import { isError } from '../../shared/unknown-values.ts'
 
 /** The handler and its worker may come from two copies of this package. */
 const TAG = Symbol.for('effectively-once.given-back')
@@ -22,5 +23,5 @@ export class GivenBack extends Error {
 }
 
 export function isGivenBack(error: unknown): error is GivenBack {
-  return error instanceof Error && TAG in error
+  return isError(error) && TAG in error
 }

@@ -10,6 +10,7 @@
 import { withoutData } from '../../shared/error-name.ts'
 import { causeOf, wordsOf } from '../../shared/error-text.ts'
 import { ERRORS, isOnceError, type OnceError } from '../../shared/errors.ts'
+import { isError } from '../../shared/unknown-values.ts'
 import { answerOf } from './answer-in-error.ts'
 import { codesIn, readBody } from './body-error-codes.ts'
 import { codeOf, NO_RESPONSE } from './network-failure.ts'
@@ -59,7 +60,7 @@ export function thrownWords(error: unknown): string {
   const cause = causeOf(error)
   try {
     if (
-      !(error instanceof Error) ||
+      !isError(error) ||
       cause.includes(withoutData(error.message.slice(0, CHARS_MAX))) ||
       wordsOf(error) !== undefined
     )

@@ -10,11 +10,11 @@ import { addChunk } from '../request/body-chunks.ts'
 import { NO_BODY } from '../response/response.ts'
 
 /** Uses up the request's body, and passes it to `keep` if it is complete. */
-export function consumeBody(
+export async function consumeBody(
   request: Request,
   bytesMax: number,
   keep: (bytes: Uint8Array) => void,
-): ReadBody | Promise<ReadBody> {
+): Promise<ReadBody> {
   const kept = (bytes: Uint8Array): ReadBody => {
     keep(bytes)
     return { bytes, contentDecoded: false }
@@ -23,12 +23,12 @@ export function consumeBody(
   if (declared > bytesMax) return 'too-large'
   // A server ends a body at its declared length, and hosts read such bodies without making a stream of them.
   if (declared >= 0) {
-    return request.arrayBuffer().then(
-      (whole) => (whole.byteLength > bytesMax ? 'too-large' : kept(new Uint8Array(whole))),
-      () => 'gone',
-    )
+    const whole = await request.arrayBuffer().catch(() => undefined)
+    if (whole === undefined) return 'gone'
+    return whole.byteLength > bytesMax ? 'too-large' : kept(new Uint8Array(whole))
   }
-  return readStream(request, bytesMax).then((read) => (typeof read === 'string' ? read : kept(read)))
+  const read = await readStream(request, bytesMax)
+  return typeof read === 'string' ? read : kept(read)
 }
 
 /** Leaves the request readable. */

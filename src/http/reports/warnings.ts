@@ -13,6 +13,7 @@ import { causeOf, wordsOf } from '../../shared/error-text.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import type { WarningFacts } from '../../shared/logger.ts'
 import type { Reporter } from '../../shared/reporter.ts'
+import { isError } from '../../shared/unknown-values.ts'
 import type { RouteOptions } from '../options.ts'
 import { callSite } from './call-site.ts'
 import { OUTAGE_CODES, type Outage, outageOf } from './outage.ts'
@@ -253,7 +254,7 @@ export class RouteWarnings<Req> {
 
   #causeOf(error: unknown): string {
     // A getter or `toJSON` of the application may have thrown the TypeError that a SetupError repeats.
-    if (error instanceof SetupError && error.cause instanceof Error && !isOwnError(error.cause))
+    if (error instanceof SetupError && isError(error.cause) && !isOwnError(error.cause))
       return this.#causeOf(error.cause)
     if (error instanceof SetupError) return error.message.replace(`${this.#where}: `, '')
     if (!isOnceError(error)) return `${causeOf(error)}. The route's option onError gets the whole error.`

@@ -6,6 +6,7 @@
 
 import { inOwnWords } from '../../shared/error-name.ts'
 import { describe } from '../../shared/options.ts'
+import { isError } from '../../shared/unknown-values.ts'
 import type { Instead } from '../exchange.ts'
 import type { RouteRefusal } from '../options.ts'
 import type { Policy } from '../policy.ts'
@@ -69,9 +70,4 @@ function errorOf({ status, facts }: ProblemResponse, headers: HeaderList): Route
     expose: true,
     headers: Object.fromEntries(headers),
   })
-}
-
-/** Under jest an error may come from another realm. */
-function isError(value: unknown): value is Error {
-  return value instanceof Error || Object.prototype.toString.call(value) === '[object Error]'
 }

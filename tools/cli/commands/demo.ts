@@ -6,6 +6,7 @@
 
 import { randomBytes } from 'node:crypto'
 import type { Command } from 'commander'
+import { isError } from '../../../src/shared/unknown-values.ts'
 import { serveChild } from '../demo/bridge.ts'
 import { hasPackage } from '../demo/drivers.ts'
 import { createShop, demoBroker, openServices, removeTopology, type ServiceSettings } from '../demo/services.ts'
@@ -146,7 +147,7 @@ async function startBroker(
   }
   const { obtainRabbit } = await import('../../services/rabbitmq.ts')
   const rabbit = await obtainRabbit().catch((error: unknown) => ({
-    reason: error instanceof Error ? error.message : 'it did not start',
+    reason: isError(error) ? error.message : 'it did not start',
   }))
   if ('reason' in rabbit) {
     say(`Broker: in this process, because RabbitMQ is not available (${rabbit.reason}).`)

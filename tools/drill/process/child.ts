@@ -9,6 +9,7 @@ import { once } from 'node:events'
 import { createServer, type RequestListener, Server } from 'node:http'
 import { type AddressInfo, Server as NetServer } from 'node:net'
 import { connectionChecks } from '../../../src/shared/connection-checks.ts'
+import { isError } from '../../../src/shared/unknown-values.ts'
 import { exported } from '../file/exported.ts'
 import type { DrillFile } from '../file/format.ts'
 import { onExit } from './exit-cause.ts'
@@ -102,9 +103,9 @@ async function call(number: number, argument: unknown): Promise<void> {
 }
 
 function stackOf(error: unknown): string {
-  if (!(error instanceof Error)) return String(error)
+  if (!isError(error)) return String(error)
   const { cause, message, stack = message } = error
   // A failed fetch has its reason only in the cause.
-  const why = cause instanceof Error && cause.message !== '' ? ` (${cause.message})` : ''
+  const why = isError(cause) && cause.message !== '' ? ` (${cause.message})` : ''
   return stack.replace(/\n|$/, (end) => `${why}${end}`)
 }

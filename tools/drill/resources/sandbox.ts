@@ -4,6 +4,7 @@
  * @module
  */
 
+import { isError } from '../../../src/shared/unknown-values.ts'
 import type { Count, DrillPlace, DrillProvider, DrillWorld } from '../file/format.ts'
 import { callHook } from '../file/hook.ts'
 import type { Drill } from '../file/validate.ts'
@@ -116,7 +117,7 @@ function reopening(open: () => Promise<PgClient>): { readonly query: DrillPlace[
         return await rowsOf(client)(text, values)
       } catch (error) {
         // Errors of the server have a SQLSTATE of five characters; 57P means that it has shut down.
-        const code = error instanceof Error && 'code' in error ? String(error.code) : ''
+        const code = isError(error) && 'code' in error ? String(error.code) : ''
         if (before === undefined || (code.length === 5 && !code.startsWith('57P') && !code.startsWith('E'))) throw error
         await end()
         client = await open()

@@ -15,6 +15,7 @@ import type { ProviderProfile } from '../../../src/domain/provider/index.ts'
 import { randomUUID } from '../../../src/shared/crypto.ts'
 import { STOPS_AT_DISPOSAL } from '../../../src/shared/disposal.ts'
 import { choiceOption, integerOption, refuseUnknownOptions } from '../../../src/shared/options.ts'
+import { isError } from '../../../src/shared/unknown-values.ts'
 import { type ControlCommand, obey } from './control.ts'
 import type { ProviderFault, SeededFaults } from './fault.ts'
 import { type Ending, handleRequest } from './handle-request.ts'
@@ -121,7 +122,7 @@ export async function fakeProvider(options: FakeProviderOptions = {}): Promise<F
       (error: unknown) => {
         // Only reading the request can fail: its caller has gone, or sent too much.
         if (response.headersSent) response.destroy()
-        else response.writeHead(400).end(error instanceof Error ? error.message : '')
+        else response.writeHead(400).end(isError(error) ? error.message : '')
       },
     )
   })

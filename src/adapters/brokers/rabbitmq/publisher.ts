@@ -17,6 +17,7 @@ import type {
 } from '../../../contracts/broker/contract.ts'
 import { microtask } from '../../../shared/fake-timer-safe-waits.ts'
 import { integerOption } from '../../../shared/options.ts'
+import { isError } from '../../../shared/unknown-values.ts'
 import { reasonOf } from '../kit/error-text.ts'
 import { CLOSED_BY_USER, Link } from '../kit/reconnecting-link.ts'
 import { settleSoon, type Ticket, Unconfirmed } from '../kit/unconfirmed.ts'
@@ -180,7 +181,7 @@ export class RabbitPublisher implements Publisher {
       this.#window.set(entry.tag, entry)
     } catch (error) {
       // A closed channel throws too; the rest are values that AMQP cannot carry.
-      const gone = this.#channel === undefined || (error instanceof Error && error.name === 'IllegalOperationError')
+      const gone = this.#channel === undefined || (isError(error) && error.name === 'IllegalOperationError')
       this.#failSoon(entry, { kind: gone ? 'disconnected' : 'invalid', reason: reasonOf(error) })
     }
   }

@@ -20,6 +20,7 @@ import { describeError, isOwnError } from '../../../shared/error-name.ts'
 import { sourceOf } from '../../../shared/error-source.ts'
 import { isOnceError, OnceError } from '../../../shared/errors.ts'
 import { originalOf } from '../../../shared/on-error.ts'
+import { isError } from '../../../shared/unknown-values.ts'
 import { failureText, placeIn, withPlace } from '../../stored/failure-text.ts'
 import { type AttemptResult, isStoreUnavailable } from '../apply/attempt.ts'
 import type { Replies } from '../apply/replies.ts'
@@ -402,6 +403,6 @@ function quarantineRow({ mark, stored, reason, error, delivery, stopsKey }: Refu
 /** The codes and words of this package stay as they are, because programs compare them. */
 function summaryOf(error: unknown): string {
   const summary = describeError(error)
-  const isOurs = isOnceError(error) || (error instanceof Error && isOwnError(error))
+  const isOurs = isOnceError(error) || (isError(error) && isOwnError(error))
   return isOurs || placeIn(summary) !== undefined ? summary : withPlace(summary, sourceOf(error))
 }

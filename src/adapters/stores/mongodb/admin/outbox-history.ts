@@ -6,6 +6,7 @@
  */
 
 import type { HistoryRow, HistoryStore } from '../../../../contracts/store/admin/outbox-history.ts'
+import { isError } from '../../../../shared/unknown-values.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import { classify } from '../connection/classify.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
@@ -92,7 +93,7 @@ export function mongoHistory(database: MongoDatabase): HistoryStore {
       try {
         return await calls.transaction('sending events again', (options) => byLane(rows, (one) => move(one, options)))
       } catch (error) {
-        if (error instanceof Error && classify(error.cause) === 'conflict') return 'busy'
+        if (isError(error) && classify(error.cause) === 'conflict') return 'busy'
         throw error
       }
     },

@@ -12,6 +12,7 @@ import type {
   QuarantineReason,
 } from '../../../../contracts/store/outbox/outbox-store.ts'
 import type { PurgeBatch, Purged } from '../../../../contracts/store/purge.ts'
+import { isError } from '../../../../shared/unknown-values.ts'
 import { fewAtATime } from '../../documents/bounded-concurrency.ts'
 import { classify } from '../connection/classify.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
@@ -219,7 +220,7 @@ export class OutboxOperator {
     try {
       return await calls.transaction('changing messages of the outbox', inTransaction)
     } catch (error) {
-      if (error instanceof Error && classify(error.cause) === 'conflict') return 'busy'
+      if (isError(error) && classify(error.cause) === 'conflict') return 'busy'
       throw error
     }
   }

@@ -7,6 +7,7 @@
 import type { AppliedMigration, MigrationFile } from '../../../../contracts/store/migration.ts'
 import { isOnceError, OnceError } from '../../../../shared/errors.ts'
 import { quoted, SCHEMA_DEFAULT, schemaName } from '../../../../shared/identifier.ts'
+import { isError } from '../../../../shared/unknown-values.ts'
 import { bounded } from '../../../../shared/waiting.ts'
 import { type MigrationPlan, parseMigration, planMigrations } from '../../kit/migration-plan.ts'
 import { classify } from '../connection/classify.ts'
@@ -91,7 +92,7 @@ export async function firstLook(
     return answer.value
   })
   // Thrown here, because `withClient` takes an error without an SQLSTATE for a lost connection.
-  if (look instanceof Error) throw look
+  if (isError(look)) throw look
   refuseSchema(look, shipped, address)
   return look
 }
@@ -205,7 +206,7 @@ export async function withClient<T>(
     return result
   } catch (error) {
     if (isOnceError(error, 'REPLICA_REFUSED')) connections.refusesWrites(client)
-    connections.release(client, error instanceof Error ? error : new Error('aborted'))
+    connections.release(client, isError(error) ? error : new Error('aborted'))
     if (signal?.aborted === true) throw error
     const named = ['connection', 'replica', 'privilege'].includes(classify(error))
     throw named ? toOnceError(error, 'reading or changing the tables', address) : error

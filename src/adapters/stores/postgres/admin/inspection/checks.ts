@@ -6,6 +6,7 @@
 
 import type { Check, Finding } from '../../../../../contracts/store/admin/doctor-checks.ts'
 import { isOnceError } from '../../../../../shared/errors.ts'
+import { isError } from '../../../../../shared/unknown-values.ts'
 import { findingOf, refusalOf } from '../../../kit/doctor-findings.ts'
 import { sqlState } from '../../connection/classify.ts'
 import { Connections } from '../../connection/connection-limiter.ts'
@@ -78,7 +79,7 @@ export function postgresChecks(
         return { unchecked: 'This driver does not show whether a pooler is in between.' }
       return String(announced) === rows[0]?.['pid'] ? [] : [FOUND.pooler]
     }).catch((error: unknown) => {
-      const { message } = (isOnceError(error) && error.cause instanceof Error ? error.cause : error) as Error
+      const { message } = (isOnceError(error) && isError(error.cause) ? error.cause : error) as Error
       if (message.includes('statement pooling')) return [FOUND.statementPooler]
       throw error
     })
