@@ -21,7 +21,7 @@ export interface Part {
 const below = (folder: string, ...names: readonly string[]) => names.map((name) => `${folder}/${name}`)
 
 /** These files test the repository or its scripts, not the package. */
-const OF_REPOSITORY = ['scripts/', ...below('package', 'boundary.', 'core-size.', 'docs.', 'layout.', 'types.')]
+const OF_REPOSITORY = ['scripts/', ...below('package', 'boundary.', 'core-size.', 'docs.', 'types.')]
 
 /** These files use no PostgreSQL server, or test the layers above the stores, whose statements other files send too. */
 const ABOVE_STORES = [

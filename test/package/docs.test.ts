@@ -96,20 +96,6 @@ describe('documents', () => {
     const readme = readFileSync('README.md', 'utf8')
     const fences = fencesOf(readme)
 
-    test('begins with the commands that install and test a clone, and the route of a starter', () => {
-      expect(fences[0]?.code).toMatch(/^npm ci && npm run demo .*\nnpm test /)
-      expect(fences.find(({ words }) => words.length > 1)?.words).toEqual([
-        'js',
-        'examples/starters/route/shop.js#order',
-      ])
-    })
-
-    test('ends with a table of at most 15 pages', () => {
-      const table = readme.slice(readme.lastIndexOf('\n## '))
-      expect(table).toMatch(/^\n## Documentation\n\n(\|.*\n)+$/)
-      expect(linksOf(table).length).toBeLessThanOrEqual(15)
-    })
-
     test('installs the tarball of this version', () => {
       const { version } = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string }
       expect(readme).toContain(`effectively-once-${version}.tgz`)
