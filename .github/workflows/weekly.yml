@@ -17,7 +17,7 @@ jobs:
         part: [--no-mutants, mutants]
     runs-on: ubuntu-24.04
     timeout-minutes: 360
-    # ci.yml has the reasons for the container and the first three steps.
+    # ci.yml has the reasons for the container and the first five steps.
     container:
       image: node:26-bookworm
       options: --init --shm-size 2g
@@ -31,6 +31,13 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: stCarolas/setup-maven@v5
+        with:
+          maven-version: 3.10.3
       - name: Run CI, which installs the packages and programs
         run: bash .ci/run
       - if: ${{ !cancelled() }}

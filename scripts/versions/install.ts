@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
+import { requireJava, requireMaven } from './java.ts'
 
 /** The accounts that run the servers must be able to read it. */
 export const CACHE: string = resolve(process.env['EO_VERSIONS_CACHE'] ?? '.tmp/versions')
@@ -50,7 +51,9 @@ export function fromNpm(dependencies: Readonly<Record<string, string>>): Promise
 
 /** Puts the jars into `libs` of the folder. @param artifacts - Each is `group:artifact:version`. */
 export function fromMaven(name: string, artifacts: readonly string[]): Promise<Installed> {
+  requireJava()
   return cached(name, artifacts.join(), async (folder) => {
+    requireMaven()
     const named = (coordinates: string) => {
       const [group, artifact, version] = coordinates.split(':')
       return `<groupId>${group}</groupId><artifactId>${artifact}</artifactId><version>${version}</version>`

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { folderOf } from '../../../scripts/servers/programs.ts'
+import { requireJava } from '../../../scripts/versions/java.ts'
 import { pause } from '../../../src/shared/waiting.ts'
 import { answerTo } from '../../../tools/services/readiness.ts'
 import { type NodePorts, reservePorts } from '../../../tools/services/reserved-ports.ts'
@@ -64,6 +65,7 @@ export interface KafkaServiceOptions {
 export function kafkaJava(heapMiB: number = 384): string[] {
   const folder = folderOf('kafka')
   if (folder === undefined) throw new Error('Kafka is not installed: npm run test:servers -- kafka')
+  requireJava()
   return [...CHEAP_JAVA, `-Xmx${heapMiB}m`, '-Dlog4j2.level=WARN', '-cp', join(folder, 'libs', '*')]
 }
 
