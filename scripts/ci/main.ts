@@ -2,25 +2,16 @@
  * `[--report=SCRIPT]... [SCRIPT]...`: prints the result of CI, as `N passed, N failed` in the last line. `--report` names
  * an npm script that ran tests; the other arguments are the scripts that failed.
  */
-import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { slowestFiles } from './slowest.ts'
-import { verdict } from './verdict.ts'
+import { readReport, verdict } from './verdict.ts'
 
 const { values, positionals } = parseArgs({
   options: { report: { type: 'string', multiple: true, default: [] } },
   allowPositionals: true,
 })
-const reports = values.report.map((script) => [script, read(`.tmp/${script.replace(':', '-')}.json`)] as const)
+const reports = values.report.map((script) => [script, readReport(`.tmp/${script.replace(':', '-')}.json`)] as const)
 console.log(['The slowest test files:', ...slowestFiles(Object.fromEntries(reports)), ''].join('\n'))
 const { lines, ok } = verdict(Object.fromEntries(reports), positionals)
 for (const line of lines) console.log(line)
 process.exitCode = ok ? 0 : 1
-
-function read(path: string): unknown {
-  try {
-    return JSON.parse(readFileSync(path, 'utf8'))
-  } catch {
-    return undefined
-  }
-}

@@ -13,7 +13,7 @@ export function slowestFiles(reports: Readonly<Record<string, unknown>>): readon
     .map(({ file, seconds }) => `${seconds.toFixed(0).padStart(5)} s  ${file}`)
 }
 
-export function secondsByFile(report: unknown): readonly { readonly file: string; readonly seconds: number }[] {
+function secondsByFile(report: unknown): readonly { readonly file: string; readonly seconds: number }[] {
   return (isReport(report) ? report.testResults : []).map(({ name, startTime = 0, endTime = 0 }) => ({
     file: name.replace(/\S*\/test\//, 'test/'),
     seconds: (endTime - startTime) / 1_000,

@@ -1,4 +1,5 @@
 /** The result of CI, from Vitest's JSON reports and the exit codes of all steps. */
+import { readFileSync } from 'node:fs'
 
 interface Assertion {
   readonly status: string
@@ -26,30 +27,35 @@ export interface Verdict {
 /**
  * Anything that neither passed nor failed proved nothing, so it fails CI; so does a file without a result.
  *
- * @param reports - Vitest's report of each npm script that runs tests, by the script's name.
- * @param failed - npm scripts that ended with another code than 0. Each counts as one failure, unless its report names
+ * @param reports - Vitest's report of each step that runs tests, by the step's name.
+ * @param failed - Steps that ended with another code than 0. Each counts as one failure, unless its report names
  *   the tests that failed.
+ * @param passedSteps - How many steps without a report count as passed.
  */
-export function verdict(reports: Readonly<Record<string, unknown>>, failed: readonly string[]): Verdict {
+export function verdict(
+  reports: Readonly<Record<string, unknown>>,
+  failed: readonly string[],
+  passedSteps = 0,
+): Verdict {
   const lines: string[] = []
-  const otherSteps = failed.filter((script) => !(script in reports))
-  let passed = 0
+  const otherSteps = failed.filter((step) => !(step in reports))
+  let passed = passedSteps
   let failures = otherSteps.length
   let isComplete = true
-  for (const [script, report] of Object.entries(reports)) {
+  for (const [step, report] of Object.entries(reports)) {
     const counted = isReport(report) ? count(report) : undefined
-    if (counted === undefined) lines.push(`npm run ${script} left no report`)
+    if (counted === undefined) lines.push(`the step ${step} left no report`)
     else lines.push(...counted.lines)
-    if (counted?.passed === 0) lines.push(`npm run ${script}: no test passed`)
+    if (counted?.passed === 0) lines.push(`the step ${step}: no test passed`)
     const named = counted?.failures ?? 0
-    if (failed.includes(script) && counted !== undefined && named === 0) {
-      lines.push(`npm run ${script} failed although no test did: an error outside of a test, or the time was up`)
+    if (failed.includes(step) && counted !== undefined && named === 0) {
+      lines.push(`the step ${step} failed although no test did: an error outside of a test, or the time was up`)
     }
     passed += counted?.passed ?? 0
-    failures += named === 0 && (counted === undefined || failed.includes(script)) ? 1 : named
+    failures += named === 0 && (counted === undefined || failed.includes(step)) ? 1 : named
     isComplete &&= counted !== undefined && counted.passed > 0 && counted.skipped === 0
   }
-  lines.push(...otherSteps.map((script) => `npm run ${script} failed`))
+  lines.push(...otherSteps.map((step) => `the step ${step} failed`))
   return { lines: [...lines, `${passed} passed, ${failures} failed`], ok: failures === 0 && isComplete }
 }
 
@@ -83,6 +89,15 @@ function count(report: Report): Counted {
 /** A long log is read from its end, so the cause is repeated there. */
 function startOf(message: string | undefined): readonly string[] {
   return (message?.split('\n', 3) ?? []).map((line) => `  ${line.trim().slice(0, 300)}`)
+}
+
+/** Undefined if the file is missing or cut off. */
+export function readReport(path: string): unknown {
+  try {
+    return JSON.parse(readFileSync(path, 'utf8'))
+  } catch {
+    return undefined
+  }
 }
 
 export function isReport(report: unknown): report is Report {

@@ -9,9 +9,7 @@
  */
 import { parseArgs } from 'node:util'
 import { startPostgres } from '../../tools/services/postgres.ts'
-import { note } from '../ci/record.ts'
 import { mutants as all } from './all.ts'
-import { unitOf } from './changed.ts'
 import { isAccepted, type Judged, judgeAll, type Outcome, summary, type Worker } from './judge.ts'
 import type { Mutant } from './mutant.ts'
 import { runTests } from './run-tests.ts'
@@ -65,7 +63,6 @@ function workerIn(tree: Tree): Worker {
 function report(mutant: Mutant, { outcome, why }: Judged): void {
   outcomes.push(outcome)
   const problems = isAccepted(outcome) ? [] : [`${mutant.file}: ${why}; ${mutant.test.file} "${mutant.test.name}"`]
-  note([{ unit: unitOf(mutant).name, passed: outcome === 'killed' ? 1 : 0, problems }])
   const place = `${String(outcomes.length).padStart(3)}/${chosen.length}`
   console.log(`${(problems.length === 0 ? outcome : outcome.toUpperCase()).padEnd(9)} ${place} ${mutant.id}`)
   for (const problem of problems) console.log(`          ${problem}`)

@@ -1,18 +1,21 @@
 /**
  * `npm run test:versions -- [PART...] [--only TEXT]...`: runs tests again on other versions of the servers
  * and the libraries. `--only` takes the files whose path contains the text, instead of the part's own.
- * `--reporter NAME` is passed on to Vitest.
+ * `EO_TEST_REPORT` names a file for one report of all runs.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { rmSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { readReport } from '../ci/verdict.ts'
 import { CACHE } from './install.ts'
 import { NEEDS, type Need, type Provided } from './needs.ts'
 import { filesOf, PARTS, type Part, type Project, projectOf } from './parts.ts'
+import { joined } from './reports.ts'
 
 const { values, positionals } = parseArgs({
-  options: { only: { type: 'string', multiple: true }, reporter: { type: 'string', multiple: true, default: [] } },
+  options: { only: { type: 'string', multiple: true } },
   allowPositionals: true,
 })
 const parts = (positionals.length > 0 ? positionals : Object.keys(PARTS)).map((name) => {
@@ -23,6 +26,7 @@ const parts = (positionals.length > 0 ? positionals : Object.keys(PARTS)).map((n
 
 const provided = new Map<Need, Provided>()
 const summary: string[] = []
+const reports: unknown[] = []
 for (const { name, part, files } of parts) {
   const startedMs = performance.now()
   let isOk = false
@@ -35,6 +39,9 @@ for (const { name, part, files } of parts) {
   summary.push(`${name}: ${isOk ? 'passed' : 'failed'} in ${Math.round((performance.now() - startedMs) / 1_000)} s`)
 }
 console.log(summary.join('\n'))
+const reportPath = process.env['EO_TEST_REPORT']
+const asked = parts.flatMap(({ files }) => files)
+if (reportPath !== undefined) writeFileSync(reportPath, JSON.stringify(joined(reports, asked)))
 
 async function run(name: string, part: Part, files: readonly string[]): Promise<boolean> {
   const all: Provided[] = []
@@ -56,16 +63,18 @@ async function run(name: string, part: Part, files: readonly string[]): Promise<
 async function runProject(project: Project, files: readonly string[], all: readonly Provided[]): Promise<boolean> {
   const path = [...all.flatMap((one) => one.path ?? []), dirname(process.execPath), process.env['PATH']]
   const args = [resolve('node_modules/vitest/vitest.mjs'), 'run', '--project', project]
-  const reporters = values.reporter.map((reporter) => `--reporter=${reporter}`)
-  const vitest = spawn(process.execPath, [...args, ...reporters, ...files], {
+  const report = resolve(CACHE, `report-${process.pid}.json`)
+  const vitest = spawn(process.execPath, [...args, ...files], {
     cwd: all.find(({ cwd }) => cwd !== undefined)?.cwd,
     // AMQP_URL would name a broker of an unknown version. A copy of the project has no installed servers of its own.
     env: Object.assign(
-      { ...process.env, AMQP_URL: '', EO_VERSIONS_CACHE: CACHE, PATH: path.join(delimiter) },
+      { ...process.env, AMQP_URL: '', EO_TEST_REPORT: report, EO_VERSIONS_CACHE: CACHE, PATH: path.join(delimiter) },
       ...all.map(({ env }) => env),
     ),
     stdio: 'inherit',
   })
   const [code] = (await once(vitest, 'close')) as [number | null]
+  reports.push(readReport(report))
+  rmSync(report, { force: true })
   return code === 0
 }

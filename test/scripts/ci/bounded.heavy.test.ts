@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { bounded } from '../../../scripts/ci/bounded.ts'
 import { eventually } from '../../support/eventually.ts'
-import { Folder } from './repository.ts'
+import { Folder } from './folder.ts'
 
 const run = (cwd: string, script: string, secondsMax: number) =>
   bounded(['sh', '-c', script], { cwd, secondsMax, env: {}, output: 2, signal: new AbortController().signal })

@@ -1,136 +1,70 @@
-import { appendFileSync, existsSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { append } from '../../../scripts/ci/record.ts'
-import type { Unit } from '../../../scripts/ci/resume.ts'
-import { type Check, runSteps, type Step } from '../../../scripts/ci/run-steps.ts'
-import { currentSource, git } from '../../../scripts/ci/source.ts'
+import { type Check, runSteps } from '../../../scripts/ci/run-steps.ts'
+import type { Step } from '../../../scripts/ci/steps.ts'
 import { eventually } from '../../support/eventually.ts'
-import { Repository } from './repository.ts'
+import { Folder } from './folder.ts'
 
-const unit = (name: string): Unit => ({ name, dependsOn: (path) => path.startsWith(`${name}/`) })
-
-/** A step that depends on the folder of its name. */
-const whole = (name: string, script = 'true'): Step => ({
+const step = (name: string, script = 'true'): Step => ({
   name,
-  units: [unit(name)],
-  isWhole: true,
-  command: () => ['sh', '-c', `echo ${name} >> .tmp/ran; ${script}`],
+  command: ['sh', '-c', `echo ${name} >> ran; ${script}`],
 })
 
-/** Notes two passed tests for each unit, as a reporter does, and exits before the unit `last`. */
-const files = (last: string, code: number): Step => ({
-  name: 'files',
-  units: ['a', 'b'].map(unit),
-  command: (units) => [
-    process.execPath,
-    '-e',
-    `const { appendFileSync } = require('node:fs')
-    const { path, run } = JSON.parse(process.env.EO_RELEASE_RECORDING)
-    for (const unit of ${JSON.stringify(units)}) {
-      if (unit === '${last}') break
-      appendFileSync('.tmp/ran', unit + '\\n')
-      appendFileSync(path, '\\n' + JSON.stringify({ ...run, unit, passed: 2, problems: [], endedAt: Date.now() }))
-    }
-    process.exit(${code})`,
-  ],
-})
-
-const open = () => new Repository({ 'a/code': '1', 'b/code': '1', '.tmp/ran': '' })
-const recordOf = ({ root }: Repository) => join(root, '.tmp/record')
-
-async function check(repository: Repository, steps: readonly Step[], more: Partial<Check> = {}) {
-  const { root } = repository
-  const lines: string[] = []
-  repository.write({ '.tmp/ran': '' })
-  const { signal } = new AbortController()
-  const usual = { root, record: recordOf(repository), preparation: [], steps, isStrict: false, signal }
-  const ok = await runSteps({ ...usual, print: (line) => lines.push(line), ...more })
-  const ran = readFileSync(join(root, '.tmp/ran'), 'utf8').split('\n').filter(Boolean)
-  return { ok, ran, last: lines.at(-1), output: lines.join('\n') }
+/** A step that exits with code 0, and reports one test for each status. */
+function tests(...statuses: readonly string[]): Step {
+  const assertionResults = statuses.map((status) => ({ status, fullName: 'a claim' }))
+  const REPORT = JSON.stringify({ testResults: [{ name: 'a.test.ts', status: 'passed', assertionResults }] })
+  return { ...step('tests', 'echo "$REPORT" > "$EO_TEST_REPORT"'), env: { REPORT }, hasReport: true }
 }
 
-const BOTH = [whole('a'), whole('b')]
+async function check(steps: readonly Step[], more: Partial<Check> = {}, folder = new Folder({})) {
+  const { root } = folder
+  folder.write({ ran: '' })
+  const printed: string[] = []
+  const { signal } = new AbortController()
+  const result = await runSteps({ root, preparation: [], steps, signal, print: (line) => printed.push(line), ...more })
+  const ran = readFileSync(join(root, 'ran'), 'utf8').split('\n').filter(Boolean)
+  return { ...result, ran, last: result.lines.at(-1), output: printed.join('\n') }
+}
 
-test('after a failure only the failed step runs again, and the verdict counts both runs', async () => {
-  const repository = open()
-  const first = await check(repository, [whole('a', 'false'), whole('b')])
-  expect(first).toMatchObject({ ok: false, ran: ['a', 'b'], last: '1 passed, 1 failed' })
-  const second = await check(repository, BOTH)
-  expect(second).toMatchObject({ ok: true, ran: ['a'], last: '2 passed, 0 failed' })
-  expect(second.output).toContain('== b\nnot run again: passed on the same source')
+test('the verdict counts each test, and each other step once', async () => {
+  expect(await check([tests('passed', 'passed'), step('a')])).toMatchObject({
+    ok: true,
+    open: [],
+    last: '3 passed, 0 failed',
+  })
 })
 
-test('a change repeats only its own steps, whether it is edited, new or deleted, and a commit repeats none', async () => {
-  const repository = open()
-  await check(repository, BOTH)
-  repository.write({ 'a/code': '2' })
-  const edited = await check(repository, BOTH)
-  expect(edited).toMatchObject({ ok: true, ran: ['a'] })
-  expect(edited.output).toContain('to run: a/code has changed')
-  expect(edited.output).toContain('b: 0 passed now, 1 earlier (1 before a change elsewhere), 0 not')
-  repository.write({ 'b/new': '' })
-  expect((await check(repository, BOTH)).ran).toEqual(['b'])
-  rmSync(join(repository.root, 'a/code'))
-  expect((await check(repository, BOTH)).ran).toEqual(['a'])
-  expect(git(repository.root, ['diff', '--cached'])).toBe('')
-  repository.commit()
-  expect(await check(repository, BOTH)).toMatchObject({ ok: true, ran: [] })
+test('a failed step shows its output and stays open, and the later steps still run', async () => {
+  const result = await check([step('a', 'echo cause | tr a-z A-Z; echo end; false'), step('b')])
+  expect(result).toMatchObject({ ok: false, ran: ['a', 'b'], open: ['a'], last: '1 passed, 1 failed' })
+  expect(result.output).toContain('CAUSE')
 })
 
-test('a step that is cut off keeps the units that passed, also if the last line of the record is torn', async () => {
-  const repository = open()
-  expect(await check(repository, [files('b', 1)])).toMatchObject({ ok: false, last: '2 passed, 1 failed' })
-  appendFileSync(recordOf(repository), '\n{"step":"fi')
-  expect(await check(repository, [files('', 0)])).toMatchObject({ ok: true, ran: ['b'], last: '4 passed, 0 failed' })
+test('a skipped test fails its step', async () => {
+  const result = await check([tests('passed', 'skipped'), step('a')])
+  expect(result).toMatchObject({ ok: false, open: ['tests'] })
+  expect(result.lines).toContain('skipped, which fails CI: a claim')
 })
 
-test('a unit without a result fails although its command succeeds, and an earlier pass does not stand in', async () => {
-  const repository = open()
-  await check(repository, [files('', 0)])
-  repository.write({ other: '' })
-  const strict = await check(repository, [files('b', 0)], { isStrict: true })
-  expect(strict.output).toContain('failed: files: b: did not run to its end')
-  expect(await check(repository, [files('b', 0)])).toMatchObject({ ok: false })
-})
-
-test('a command that fails although all its units passed leaves no pass', async () => {
-  const repository = open()
-  expect(await check(repository, [files('', 1)])).toMatchObject({ ok: false })
-  expect((await check(repository, [files('', 0)])).ran).toEqual(['a', 'b'])
-})
-
-test('a step whose files are edited during the check has not passed, even after the edit is undone', async () => {
-  const repository = open()
-  const edited = await check(repository, [whole('a'), whole('b', 'echo 2 > a/code')])
-  expect(edited.ok).toBe(false)
-  expect(edited.output).toContain('failed: a: a/code has changed during the check')
-  repository.write({ 'a/code': '1' })
-  expect((await check(repository, BOTH)).ran).toEqual(['a'])
+test('tests that write no report fail, and the report of an earlier run does not stand in', async () => {
+  const folder = new Folder({})
+  expect(await check([tests('passed')], {}, folder)).toMatchObject({ ok: true })
+  expect(await check([{ ...step('tests'), hasReport: true }], {}, folder)).toMatchObject({ ok: false, open: ['tests'] })
 })
 
 test('no step runs after a failed preparation', async () => {
-  expect(await check(open(), BOTH, { preparation: [['false']] })).toMatchObject({ ok: false, ran: [] })
+  const result = await check([step('a'), step('b')], { preparation: [step('build', 'false')] })
+  expect(result).toMatchObject({ ok: false, ran: ['build'], open: ['a', 'b'], last: '0 passed, 2 failed' })
 })
 
-test('an interruption ends the running step, starts no other, and fails the check', async () => {
-  const repository = open()
+test('an interruption ends the running step, starts no other, and leaves both open', async () => {
+  const folder = new Folder({})
   const interrupted = new AbortController()
-  const steps = [whole('a', 'touch .tmp/began; exec tail -f /dev/null'), whole('b')]
-  const checking = check(repository, steps, { signal: interrupted.signal })
-  await eventually('the step has begun', () => existsSync(join(repository.root, '.tmp/began')))
+  const steps = [step('a'), step('b', 'touch began; exec tail -f /dev/null'), step('c')]
+  const checking = check(steps, { signal: interrupted.signal }, folder)
+  await eventually('the step has begun', () => existsSync(join(folder.root, 'began')))
   interrupted.abort()
-  expect(await checking).toMatchObject({ ok: false, ran: ['a'], last: '0 passed, 2 failed' })
-})
-
-test('the time of a step is the sum of the runs that its results come from', async () => {
-  const repository = open()
-  const passed = { step: 'files', source: currentSource(repository.root), passed: 1, problems: [] }
-  append(recordOf(repository), [
-    { ...passed, unit: 'a', beganAt: 0, endedAt: 500_000 },
-    { ...passed, unit: 'a', beganAt: 1_000_000, endedAt: 1_030_000 },
-    { ...passed, unit: 'b', beganAt: 1_000_000, endedAt: 1_040_000, problems: ['no'] },
-    { ...passed, unit: 'b', beganAt: 2_000_000, endedAt: 2_002_000 },
-  ])
-  expect((await check(repository, [files('', 0)])).output).toContain(' 42 s  files: 0 passed now, 2 earlier, 0 not')
+  expect(await checking).toMatchObject({ ok: false, ran: ['a', 'b'], open: ['b', 'c'], last: '1 passed, 2 failed' })
 })

@@ -37,12 +37,12 @@ describe('CI verdict', () => {
   test('a failed test is named with the start of its error', () => {
     const assertionResults = [{ status: 'failed', fullName: 't', failureMessages: ['Error: no\n at a\n at b\n at c'] }]
     const { lines } = verdict({ test: { testResults: [{ name: 'a', status: 'failed', assertionResults }] } }, ['test'])
-    expect(lines.slice(0, 5)).toEqual(['failed: t', '  Error: no', '  at a', '  at b', 'npm run test: no test passed'])
+    expect(lines.slice(0, 5)).toEqual(['failed: t', '  Error: no', '  at a', '  at b', 'the step test: no test passed'])
   })
 
   test('each other step that failed counts as one failure, with and without a report', () => {
     expect(verdict({ test: of('passed', 'passed') }, ['check', 'soak'])).toEqual({
-      lines: ['npm run check failed', 'npm run soak failed', '2 passed, 2 failed'],
+      lines: ['the step check failed', 'the step soak failed', '2 passed, 2 failed'],
       ok: false,
     })
     expect(verdict({ test: undefined }, ['test', 'check', 'soak']).lines.at(-1)).toBe('0 passed, 3 failed')
@@ -53,7 +53,7 @@ describe('CI verdict', () => {
     expect(verdict({ test: broken }, ['test']).lines.at(-1)).toBe('0 passed, 1 failed')
     expect(verdict({ test: of('passed'), 'test:heavy': of() }, []).ok).toBe(false)
     expect(verdict({ test: undefined }, [])).toEqual({
-      lines: ['npm run test left no report', '0 passed, 1 failed'],
+      lines: ['the step test left no report', '0 passed, 1 failed'],
       ok: false,
     })
   })

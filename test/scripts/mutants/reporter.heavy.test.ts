@@ -3,7 +3,7 @@ import { readFileSync, symlinkSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { expect, test } from 'vitest'
 import { REPORT } from '../../../scripts/mutants/reporter.ts'
-import { Folder } from '../ci/repository.ts'
+import { Folder } from '../ci/folder.ts'
 
 test('a test that meets a time limit of any kind is not reported as failed', () => {
   const { root } = new Folder({
