@@ -1,4 +1,4 @@
-/** Run with `node --import tsx --test`, and NATS_URL of a server with JetStream. */
+/** Run with `node --test`, and NATS_URL of a server with JetStream. */
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { describe, test } from 'node:test'

@@ -57,7 +57,7 @@ test.for(versionsOf('examples/azure/event-hubs-inbox.ts'))(
     let errors = ''
     const start = () => {
       const env = { ...process.env, DATABASE_URL: proxy.through(database.url), EVENT_HUBS }
-      const child = spawn(process.execPath, ['--import', 'tsx', file], { env })
+      const child = spawn(process.execPath, [file], { env })
       const exited = once(child, 'exit')
       child.stderr.on('data', (text) => (errors += text))
       onTestFinished(async () => void (child.kill('SIGKILL') && (await exited)))

@@ -1,7 +1,7 @@
 /** The applications of examples/existing, which docs/start/first-route.md names, under the kill test, against the built package. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { withCompiled } from '../support/compiled-example.ts'
+import { withRunnable } from '../support/compiled-example.ts'
 import { firstInCi } from '../support/sized.ts'
 import { expressWithout, FOLDER, killTest, PASSED } from './kill-test.ts'
 
@@ -13,7 +13,7 @@ const APPLICATIONS = [
 ]
 
 test.each(firstInCi(2, APPLICATIONS))('%s passes the kill test, and has one whole order', async (file) => {
-  const { printed, rows } = await withCompiled(`${FOLDER}/${file}`, killTest)
+  const { printed, rows } = await withRunnable(`${FOLDER}/${file}`, killTest)
   expect(printed).toBe(PASSED)
   expect(rows).toEqual([{ items: 2 }])
 })

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { Partitioners } from 'kafkajs'
 import pg from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
+import { loaderFor } from '../support/compiled-example.ts'
 import { migratedDatabase } from '../support/database.ts'
 import { eventually } from '../support/eventually.ts'
 import { versionsOf } from '../support/frozen/programs.ts'
@@ -38,7 +39,7 @@ test.skipIf(sharedKafka === undefined).for(PROGRAMS)(
     await producer.disconnect()
 
     const own = { DATABASE_URL: database.url, KAFKA_BROKERS: sharedKafka?.brokers.join(), TOPIC: topic }
-    const child = spawn(process.execPath, ['--import', 'tsx', file], {
+    const child = spawn(process.execPath, [...loaderFor(file), file], {
       env: { ...process.env, ...own, TSX_TSCONFIG_PATH: join(file, '../../tsconfig.json') },
       stdio: ['ignore', 'ignore', 'pipe'],
     })

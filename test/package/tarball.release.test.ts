@@ -4,6 +4,6 @@ import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
 
 test('attw accepts the tarball, and its types compile with each compiler in each resolution', async () => {
-  const { stdout } = await promisify(execFile)(process.execPath, ['--import=tsx', 'scripts/check/package.ts', '--all'])
+  const { stdout } = await promisify(execFile)(process.execPath, ['scripts/check/package.ts', '--all'])
   expect(stdout).toContain('attw has no complaint')
 })

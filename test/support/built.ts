@@ -1,6 +1,6 @@
 /**
- * The built package. Tests that start many processes start this one: it loads seven times as fast as its sources do
- * through tsx. It must be as new as the sources.
+ * The built package. Tests that start many processes start this one: it loads faster than its sources.
+ * It must be as new as the sources.
  */
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { mkdir, symlink } from 'node:fs/promises'

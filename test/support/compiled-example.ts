@@ -1,11 +1,21 @@
-/** Examples in TypeScript as plain JavaScript. In a process, tsx costs a second of CPU, and more for each large package. */
+/** Node.js runs an example as it is, unless the example has the decorators of NestJS. */
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
 import { esbuildOf } from '../../tools/drill/file/compile.ts'
 
+const hasDecorators = (file: string): boolean => file.endsWith('.ts') && file.includes('nestjs')
+
+/** The arguments that `node` needs before `file`. */
+export const loaderFor = (file: string): readonly string[] => (hasDecorators(file) ? ['--import', 'tsx'] : [])
+
+/** Calls `use` with a path that plain `node` runs. Compiling saves the second of CPU that tsx costs in a process. */
+export function withRunnable<T>(file: string, use: (program: string) => Promise<T>): Promise<T> {
+  return hasDecorators(file) ? withCompiled(file, use) : use(resolve(file))
+}
+
 /**
- * Calls `use` with the path of a module that runs `file`. The esbuild of tsx compiles it, under the nearest
- * tsconfig.json. Packages stay outside, so Node.js resolves them as it does for a user.
+ * Calls `use` with the path of one JavaScript module for `file` and its own imports. The esbuild of tsx compiles it, under
+ * the nearest tsconfig.json. Packages stay outside, so Node.js resolves them as it does for a user.
  */
 export async function withCompiled<T>(file: string, use: (program: string) => Promise<T>): Promise<T> {
   const source = resolve(file)

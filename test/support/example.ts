@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { promisify } from 'node:util'
-import { withCompiled } from './compiled-example.ts'
+import { withRunnable } from './compiled-example.ts'
 import { quickPglite } from './quick-pglite.ts'
 
 const run = promisify(execFile)
@@ -22,7 +22,7 @@ export async function runExample(
   const quick = await quickPglite(copyFor(file))
   const preloaded = [...quick.args, '--import', './test/support/loopback.mjs']
   const options = { env: { ...process.env, ...quick.env, ...env }, timeout }
-  const { stdout } = await withCompiled(file, (program) => run(process.execPath, [...preloaded, program], options))
+  const { stdout } = await withRunnable(file, (program) => run(process.execPath, [...preloaded, program], options))
   return stdout.trimEnd()
 }
 

@@ -6,13 +6,13 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { expect } from 'vitest'
 import { freePort } from '../../../tools/services/postgres.ts'
-import { withCompiled } from '../compiled-example.ts'
+import { withRunnable } from '../compiled-example.ts'
 import { copyFor } from '../example.ts'
 import { quickPglite } from '../quick-pglite.ts'
 
 /** Starts the example as a process in a folder of its own, sends it three requests and checks the answers. */
 export function placesOneOrder(file: string, databaseUrl: string): Promise<void> {
-  return withCompiled(file, (program) => servesOneOrder(program, file, databaseUrl))
+  return withRunnable(file, (program) => servesOneOrder(program, file, databaseUrl))
 }
 
 async function servesOneOrder(program: string, file: string, databaseUrl: string): Promise<void> {

@@ -10,6 +10,7 @@ import { rolldown } from 'rolldown'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { withFlags } from '../../../console/parts/format.ts'
 import { command } from '../../support/built.ts'
+import { loaderFor } from '../../support/compiled-example.ts'
 import { migratedDatabase } from '../../support/database.ts'
 import { ask, listening, send } from '../../support/http/console.ts'
 import { quickPglite } from '../../support/quick-pglite.ts'
@@ -83,7 +84,8 @@ const examples = (await readdir('examples/console')).filter((name) => name !== '
 test.for(examples)('examples/console/%s lets in only the staff', async (name) => {
   const quick = await quickPglite()
   const own = { ...quick.env, PORT: '0', STAFF_SESSION: 's', TSX_TSCONFIG_PATH: 'examples/tsconfig.json' }
-  const { url } = await started([...quick.args, '--import', 'tsx', `examples/console/${name}`], own)
+  const file = `examples/console/${name}`
+  const { url } = await started([...quick.args, ...loaderFor(file), file], own)
   expect(await ask(url, 'session', {}, { cookie: 'session=s' })).toMatchObject({ role: 'operator' })
   expect((await send(url)).statusCode).toBe(403)
 })

@@ -105,7 +105,7 @@ describe.skipIf(installedServer('mongodb') === undefined)('faults of MongoDB', (
       })`
     const primary = await server.primary()
     await primary.admin({ setParameter: 1, transactionLifetimeLimitSeconds: 600 })
-    const child = spawn(process.execPath, ['--import', 'tsx', '--input-type=module', '-e', program, url], {
+    const child = spawn(process.execPath, ['--input-type=module', '-e', program, url], {
       stdio: 'inherit',
     })
     expect(await eventOf(child, 'exit')).toEqual([null, 'SIGKILL'])

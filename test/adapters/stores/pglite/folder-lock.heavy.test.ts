@@ -13,13 +13,12 @@ const folder = await mkdtemp(join(tmpdir(), 'effectively-once-pglite-'))
 afterAll(() => rm(folder, { recursive: true, force: true }))
 
 test('a folder that another process has is refused, and free when that process was killed', async () => {
-  const tsx = pathToFileURL(resolve('node_modules/tsx/dist/esm/index.mjs')).href
   const lock = pathToFileURL(resolve('src/adapters/stores/pglite/folder-lock.ts')).href
   const program = `import { lockFolder } from '${lock}'
     lockFolder(${JSON.stringify(folder)})
     console.log('locked')
     setInterval(() => {}, 1_000)`
-  const owner = spawn(process.execPath, ['--import', tsx, '--input-type=module', '-e', program], { stdio: 'pipe' })
+  const owner = spawn(process.execPath, ['--input-type=module', '-e', program], { stdio: 'pipe' })
   await event(owner.stdout, 'data')
   const pool = pglite(folder, { quiet: true, waitMs: 100 })
   await expect(pool.query('select 1')).rejects.toThrow(`${folder} is in use by process ${owner.pid}`)
