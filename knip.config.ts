@@ -12,7 +12,7 @@ const config: KnipConfig = {
     'test/tools/drill/handlers/*.ts',
     'scripts/*/main.ts',
     'scripts/check/*.ts',
-    'scripts/ci/select.ts',
+    'scripts/ci/{check-java,release}.ts',
     'scripts/docs/{check,write,freeze}-*.ts',
     // Read by VitePress.
     'scripts/site/.vitepress/{config,theme/index}.ts',
@@ -48,7 +48,6 @@ const config: KnipConfig = {
     '@arethetypeswrong/cli',
     'dependency-cruiser',
     'publint',
-    'typescript-7',
     // Loaded by name in test/support/http/vendors.ts, and what they need themselves.
     'express4',
     // Read as a file by test/console/visit.ts.

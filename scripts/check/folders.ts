@@ -1,17 +1,16 @@
 /** Checks that no folders of the source import each other. Imports of types and lazy imports count too. */
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { posix } from 'node:path'
-import ts from 'typescript'
 import { folderCircles } from './folder-circles.ts'
+import { importsOf } from './syntax.ts'
 
 const imports = ['src', 'tools']
   .flatMap((folder) => readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((path) => `${folder}/${path}`))
   .filter((path) => path.endsWith('.ts'))
   .flatMap((from) =>
-    ts
-      .preProcessFile(readFileSync(from, 'utf8'))
-      .importedFiles.filter(({ fileName }) => fileName.startsWith('.'))
-      .map(({ fileName }) => ({ from, to: posix.join(posix.dirname(from), fileName) })),
+    importsOf(from)
+      .filter((specifier) => specifier.startsWith('.'))
+      .map((specifier) => ({ from, to: posix.join(posix.dirname(from), specifier) })),
   )
 
 const circles = folderCircles(imports)

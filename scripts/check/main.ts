@@ -17,8 +17,6 @@ interface Step {
   readonly isOnDemand?: true
 }
 
-/** TypeScript 7 checks several times faster. The scripts need the API of 6, and both packages call their program `tsc`. */
-const TSC = 'node node_modules/typescript-7/bin/tsc'
 const RESTORE = 'node scripts/check/restore-examples.ts'
 
 /** The longest steps come first, so that both cores have work until the end. */
@@ -29,11 +27,11 @@ const steps: readonly Step[] = [
   { name: 'modules', command: 'node scripts/check/module-systems.ts', after: ['build'] },
   // The examples get their types from dist/.
   { name: 'lint', command: 'oxlint --type-aware --deny-warnings', after: ['build', 'install'] },
-  { name: 'types', command: `${TSC} -p tsconfig.json` },
-  { name: 'console', command: `${TSC} -p console` },
-  { name: 'site', command: `${TSC} -p scripts/site`, after: ['install'], isOnDemand: true },
-  { name: 'peers', command: `${TSC} -p bench/peers`, after: ['install'], isOnDemand: true },
-  { name: 'clients', command: `${TSC} -p scripts/clients`, after: ['install'], isOnDemand: true },
+  { name: 'types', command: 'tsc -p tsconfig.json' },
+  { name: 'console', command: 'tsc -p console' },
+  { name: 'site', command: 'tsc -p scripts/site', after: ['install'], isOnDemand: true },
+  { name: 'peers', command: 'tsc -p bench/peers', after: ['install'], isOnDemand: true },
+  { name: 'clients', command: 'tsc -p scripts/clients', after: ['install'], isOnDemand: true },
   { name: 'format', command: 'biome ci --diagnostic-level=error .' },
   {
     name: 'layers',
@@ -53,17 +51,17 @@ const steps: readonly Step[] = [
   { name: 'api', command: 'node scripts/check/api.ts --check', after: ['build'] },
   {
     name: 'examples',
-    command: `${TSC} -p examples && ${TSC} -p examples/tsconfig.bundler.json && node scripts/docs/check-examples.ts`,
+    command: 'tsc -p examples && tsc -p examples/tsconfig.bundler.json && node scripts/docs/check-examples.ts',
     after: ['build'],
   },
-  { name: 'plugins', command: `${TSC} -p test/adapters/frameworks/plugins` },
-  { name: 'existing', command: `${TSC} -p examples/existing`, after: ['build'] },
+  { name: 'plugins', command: 'tsc -p test/adapters/frameworks/plugins' },
+  { name: 'existing', command: 'tsc -p examples/existing', after: ['build'] },
   {
     name: 'released',
-    command: `${RESTORE} && ${TSC} -p test/released && ${TSC} -p test/released/tsconfig.blocks.json`,
+    command: `${RESTORE} && tsc -p test/released && tsc -p test/released/tsconfig.blocks.json`,
     after: ['build'],
   },
-  { name: 'libraries', command: `${TSC} -p test/adapters/stores/postgres/libraries/types`, after: ['build'] },
+  { name: 'libraries', command: 'tsc -p test/adapters/stores/postgres/libraries/types', after: ['build'] },
 ]
 const AT_ONCE = 2
 

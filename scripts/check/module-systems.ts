@@ -13,7 +13,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
-import ts from 'typescript'
+import { API, ModuleKind, ScriptTarget } from 'typescript/sync'
 import { startPostgres } from '../../tools/services/postgres.ts'
 import { installOnDemand, ON_DEMAND } from '../on-demand/install.ts'
 
@@ -122,7 +122,9 @@ function writeApplications(): void {
   // Otherwise the tools would follow the `paths` of the folder above.
   write('tsconfig.json', '{}')
   write('application.js', source)
-  const { outputText } = ts.transpileModule(source, { compilerOptions: { module: ts.ModuleKind.CommonJS, target: 9 } })
+  using compiler = new API()
+  const compilerOptions = { module: ModuleKind.CommonJS, target: ScriptTarget.ES2022 }
+  const { outputText } = compiler.transpileModule(source, { compilerOptions })
   write('application.cjs', outputText)
   write('application-both.js', withRequired(source))
 

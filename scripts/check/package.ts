@@ -122,17 +122,15 @@ function checkTypes(consumer: string): void {
       typeRoots: [resolve('node_modules/@types')],
     }
     writeFileSync(join(consumer, 'tsconfig.json'), JSON.stringify({ compilerOptions, files }))
+    // TypeScript 7 has no node10.
     const isNode10 = moduleResolution === 'node10'
-    // TypeScript 7 has no node10 any more, and 6 warns of its end.
-    const patient = isNode10 ? ['--ignoreDeprecations', '6.0'] : []
-    if (isAll || isNode10) run(resolve('node_modules/typescript/bin/tsc'), ['-p', consumer, ...patient])
-    if (!isNode10) run(resolve('node_modules/typescript-7/bin/tsc'), ['-p', consumer])
-    if (isAll || (usesOldest && moduleResolution === 'nodenext')) run(OLDEST_COMPILER, ['-p', consumer])
+    if (!isNode10) run(resolve('node_modules/typescript/bin/tsc'), ['-p', consumer])
+    if (isAll || (usesOldest && (isNode10 || moduleResolution === 'nodenext'))) run(OLDEST_COMPILER, ['-p', consumer])
   }
-  const others = usesOldest
-    ? `, also with TypeScript ${run(OLDEST_COMPILER, ['--version']).replace('Version', '').trim()}`
-    : ''
-  console.log(`the types of every entry point compile for nodenext, node16, commonjs and bundlers${others}`)
+  const oldest = usesOldest
+    ? `and with TypeScript ${run(OLDEST_COMPILER, ['--version']).replace('Version', '').trim()} also for node10`
+    : 'node10 and the oldest TypeScript are left to CI'
+  console.log(`the types of every entry point compile for nodenext, node16 and bundlers; ${oldest}`)
 }
 
 /** The page needs no database, so the pool never connects. */

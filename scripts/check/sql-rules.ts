@@ -9,8 +9,9 @@
  * Everything else is bound as a parameter. Where that is impossible the line above says why: `// sql-built: reason`.
  * In sql/, every file has its header, every object it makes is in `:schema`, and no new file defines a function.
  */
-import ts from 'typescript'
+import * as ts from 'typescript/ast'
 import { parseMigration } from '../../src/adapters/stores/kit/migration-plan.ts'
+import { syntaxOf } from './syntax.ts'
 
 const SQL = new RegExp(
   [
@@ -43,14 +44,14 @@ type Constants = ReadonlyMap<string, readonly (ts.Expression | null)[]>
 
 /** Places in a TypeScript file where SQL is put together from anything else, as `path:line: problem`. */
 export function builtSql(path: string, text: string): string[] {
-  const source = ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true)
+  const source = syntaxOf(path, text)
   const constants = constantsOf(source)
   const lines = text.split('\n')
   const lineOf = (node: ts.Node): number => source.getLineAndCharacterOfPosition(node.getStart()).line
   const problems: string[] = []
   const visit = (node: ts.Node): void => {
     if (!isTemplate(node) || !SQL.test(written(node))) {
-      ts.forEachChild(node, visit)
+      node.forEachChild(visit)
       return
     }
     for (const piece of pieces(node)) {
@@ -100,7 +101,7 @@ function written(node: ts.Expression): string {
 
 function pieces(node: ts.Expression): readonly Piece[] {
   if (ts.isParenthesizedExpression(node)) return pieces(node.expression)
-  if (ts.isStringLiteralLike(node)) return [node.text]
+  if (ts.isStringLiteralLikeNode(node)) return [node.text]
   if (ts.isTemplateExpression(node)) {
     return [node.head.text, ...node.templateSpans.flatMap((span) => [span.expression, span.literal.text])]
   }
@@ -119,7 +120,7 @@ function constantsOf(source: ts.SourceFile): Constants {
         found.set(node.name.text, [...(found.get(node.name.text) ?? []), closed ? null : node.initializer])
       }
     }
-    ts.forEachChild(node, visit)
+    node.forEachChild(visit)
   }
   visit(source)
   return found
@@ -182,7 +183,7 @@ function macros(source: ts.SourceFile): ReadonlyMap<string, Macro> {
     } else if (ts.isIdentifier(node) && !isNameOf(node)) {
       otherUses.add(node.text)
     }
-    ts.forEachChild(node, visit)
+    node.forEachChild(visit)
   }
   visit(source)
   const found = new Map(

@@ -1,7 +1,8 @@
 /** Claims: the names of the tests and conformance cases, read from their source. */
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import ts from 'typescript'
+import * as ts from 'typescript/ast'
+import { syntaxOf } from '../check/syntax.ts'
 
 export interface Claim {
   /** Names of the groups around the test and its own name. */
@@ -39,7 +40,7 @@ function filesBelow(folder: string, suffix: string): readonly string[] {
 }
 
 function claimsOf(file: string): readonly Claim[] {
-  const source = ts.createSourceFile(file, readFileSync(file, 'utf8'), ts.ScriptTarget.Latest)
+  const source = syntaxOf(file)
   const isCases = file.endsWith('.cases.ts')
   const claims: Claim[] = []
   const add = (title: string, groups: readonly string[]): void => {
@@ -58,7 +59,7 @@ function claimsOf(file: string): readonly Claim[] {
       const title = textOf(node.initializer)
       if (title !== undefined) add(title, groups)
     }
-    ts.forEachChild(node, (child) => visit(child, inside))
+    node.forEachChild((child) => visit(child, inside))
   }
   visit(source, [])
   return claims
@@ -75,7 +76,7 @@ function rootOf(expression: ts.Expression): string | undefined {
 /** Text of a literal; values that a template fills in become `…`. */
 function textOf(node: ts.Node | undefined): string | undefined {
   if (node === undefined) return undefined
-  if (ts.isStringLiteralLike(node)) return node.text
+  if (ts.isStringLiteralLikeNode(node)) return node.text
   if (!ts.isTemplateExpression(node)) return undefined
   return node.head.text + node.templateSpans.map(({ literal }) => `…${literal.text}`).join('')
 }

@@ -5,7 +5,8 @@
  * option has neither. Events are the members of a union, each with a comment that says when it is emitted.
  */
 
-import ts from 'typescript'
+import * as ts from 'typescript/ast'
+import { API, ModuleKind, ScriptTarget, SymbolFlags, type Type } from 'typescript/sync'
 import { CLOUD_EVENTS_OPTIONS } from '../../src/adapters/brokers/cloud-events.ts'
 import { KAFKA_OPTIONS, KAFKA_TOPIC_OPTIONS } from '../../src/adapters/brokers/kafka/options.ts'
 import { BROKER_OPTIONS, QUEUE_OPTIONS } from '../../src/adapters/brokers/rabbitmq/options.ts'
@@ -251,14 +252,14 @@ An option that is "only for the horizon" changes no setting of the broker. The p
 const files = [...new Set(SECTIONS.flatMap(({ options, events }) => [options?.[0], events?.[0]]))].filter(
   (file) => file !== undefined,
 )
-const program = ts.createProgram(files, {
-  target: ts.ScriptTarget.ESNext,
-  module: ts.ModuleKind.NodeNext,
+const program = new API().createProgram(files, {
+  target: ScriptTarget.ESNext,
+  module: ModuleKind.NodeNext,
   allowImportingTsExtensions: true,
   noEmit: true,
   strict: true,
 })
-const checker = program.getTypeChecker()
+const { checker } = program.getProject()
 
 function declarationOf(file: string, name: string): ts.InterfaceDeclaration | ts.TypeAliasDeclaration {
   const found = program
@@ -293,12 +294,12 @@ function optionRows([file, name, table]: NonNullable<Section['options']>, only: 
   const type = checker.getTypeAtLocation(declarationOf(file, name))
   const current = checker.getPropertiesOfType(type).filter((option) => only?.includes(option.name) ?? true)
   return current.map((option) => {
-    const docstring = ts.displayPartsToString(option.getDocumentationComment(checker))
+    const docstring = option.getDocumentationComment(checker)
     const missing = table === undefined ? '' : missingFacts(table, option.name, docstring).join('; ')
     if (missing !== '') throw new Error(`${file}: the docstring of ${name}.${option.name} needs: ${missing}`)
     const text = withoutUnit(option.name, lineOf(docstring))
     if (text === '') throw new Error(`${file}: ${name}.${option.name} has no docstring`)
-    const isOptional = (option.flags & ts.SymbolFlags.Optional) !== 0
+    const isOptional = (option.flags & SymbolFlags.Optional) !== 0
     const value = DEFAULT.exec(text)?.groups?.['value'] ?? NAMED.exec(text)?.[1] ?? (isOptional ? '' : 'required')
     return `| \`${option.name}\` | ${text.replace(DEFAULT, '').replaceAll('  ', ' ').trim()} | ${value} |`
   })
@@ -339,9 +340,9 @@ function eventRows([file, name]: readonly [string, string]): string {
 }
 
 /** Names of a string literal type or a union of them; none for any other type. */
-function literalsOf(type: ts.Type): readonly string[] {
-  const parts = type.isUnion() ? type.types : [type]
-  return parts.every((part) => part.isStringLiteral()) ? parts.map((part) => part.value) : []
+function literalsOf(type: Type): readonly string[] {
+  const parts = type.isUnionType() ? type.getTypes() : [type]
+  return parts.every((part) => part.isStringLiteralType()) ? parts.map((part) => part.value) : []
 }
 
 function commonTable(): string {

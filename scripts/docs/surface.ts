@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
-import ts from 'typescript'
+import { API, ModuleKind, SymbolFlags } from 'typescript/sync'
 
 /** Names by the place that has them: an entry point, an object or a command. */
 export type Names = Readonly<Record<string, readonly string[]>>
@@ -37,25 +37,25 @@ export function readNames(file: string): Names {
 /** The values and types of each entry point. A value counts if it is declared and the module has it. */
 export async function exportsOf(built: string): Promise<Names> {
   const entryPoints = entryPointsOf(built)
-  const options = { module: ts.ModuleKind.NodeNext, noLib: true, types: [] }
-  const program = ts.createProgram(
+  using compiler = new API()
+  const program = compiler.createProgram(
     entryPoints.map(({ types }) => types),
-    options,
+    { module: ModuleKind.NodeNext, noLib: true, types: [] },
   )
-  const checker = program.getTypeChecker()
+  const { checker } = program.getProject()
   const found: Record<string, readonly string[]> = {}
   for (const { specifier, types, url } of entryPoints) {
     const source = program.getSourceFile(types)
     const module = source && checker.getSymbolAtLocation(source)
     if (module === undefined) throw new Error(`${types} is not built`)
-    const declared = (meaning: ts.SymbolFlags) =>
+    const declared = (meaning: SymbolFlags) =>
       checker
         .getExportsOfModule(module)
-        .filter((one) => (one.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(one) : one).flags & meaning)
+        .filter((one) => (one.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(one) : one).flags & meaning)
         .map(({ name }) => name)
     const loaded: object = await import(url)
-    found[`${specifier} values`] = declared(ts.SymbolFlags.Value).filter((name) => name in loaded)
-    found[`${specifier} types`] = declared(ts.SymbolFlags.Type)
+    found[`${specifier} values`] = declared(SymbolFlags.Value).filter((name) => name in loaded)
+    found[`${specifier} types`] = declared(SymbolFlags.Type)
   }
   return found
 }

@@ -1,4 +1,4 @@
-/** Type-checks examples under strict settings. TypeScript 7 is several times faster than the API of 6. */
+/** Type-checks examples under strict settings. */
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
@@ -36,7 +36,7 @@ export function typeErrors(modules: readonly Module[]): readonly string[] {
   const names = new Map(modules.map(({ file, name }) => [file, name]))
   return Object.entries(RESOLUTIONS).flatMap(([resolution, options]) => {
     writeFileSync(PROJECT, JSON.stringify({ compilerOptions: { ...STRICT, ...options }, files: [...names.keys()] }))
-    const args = ['node_modules/typescript-7/bin/tsc', '-p', PROJECT, '--pretty', 'false']
+    const args = ['node_modules/typescript/bin/tsc', '-p', PROJECT, '--pretty', 'false']
     const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
     if (status === 0) return []
     const named = stdout.replaceAll(ERROR, (_, file: string, line: string, message: string) => {

@@ -1,7 +1,9 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join, normalize } from 'node:path'
-import ts from 'typescript'
+import { API, flattenDiagnosticMessage, ModuleKind, ScriptTarget } from 'typescript/sync'
 import { expect, test } from 'vitest'
+import { importsOf } from '../../scripts/check/syntax.ts'
+import { diagnosticsOf } from '../support/compile.ts'
 
 /** Every file that `entry` reaches, and their imports from outside `folder`. */
 function reach(entry: string, folder: string): { files: readonly string[]; outside: readonly string[] } {
@@ -11,10 +13,10 @@ function reach(entry: string, folder: string): { files: readonly string[]; outsi
   const visit = (file: string): void => {
     if (files.has(file)) return
     files.add(file)
-    for (const { fileName } of ts.preProcessFile(readFileSync(file, 'utf8'), true, true).importedFiles) {
-      const path = normalize(join(dirname(file), fileName))
-      if (fileName.startsWith('.') && path.startsWith(`${folder}/`)) visit(path)
-      else outside.push(`${file}: ${fileName}`)
+    for (const specifier of importsOf(file)) {
+      const path = normalize(join(dirname(file), specifier))
+      if (specifier.startsWith('.') && path.startsWith(`${folder}/`)) visit(path)
+      else outside.push(`${file}: ${specifier}`)
     }
   }
   visit(entry)
@@ -34,24 +36,21 @@ test('the entry point client/file adds modules of Node.js and nothing else', () 
   expect(outside.filter((found) => !/: node:[a-z_/]+$/.test(found))).toEqual([])
 })
 
-const options: ts.CompilerOptions = {
-  lib: ['lib.es2023.d.ts', 'lib.dom.d.ts', 'lib.dom.iterable.d.ts', 'lib.dom.asynciterable.d.ts'],
-  types: [],
-  target: ts.ScriptTarget.ES2023,
-  module: ts.ModuleKind.NodeNext,
-  strict: true,
-  exactOptionalPropertyTypes: true,
-  noEmit: true,
-  skipDefaultLibCheck: true,
-  allowImportingTsExtensions: true,
-}
-
 test('source and declarations of the client compile with the types of a browser alone', { timeout: 120_000 }, () => {
+  using compiler = new API()
   // A name that only Node.js knows would not compile.
-  const program = ts.createProgram(['src/client/index.ts', 'dist/client/index.d.ts'], options)
-  const messages = ts
-    .getPreEmitDiagnostics(program)
-    .map((found) => `${found.file?.fileName}: ${ts.flattenDiagnosticMessageText(found.messageText, '\n')}`)
+  const program = compiler.createProgram(['src/client/index.ts', 'dist/client/index.d.ts'], {
+    lib: ['lib.es2023.d.ts', 'lib.dom.d.ts', 'lib.dom.iterable.d.ts', 'lib.dom.asynciterable.d.ts'],
+    types: [],
+    target: ScriptTarget.ES2023,
+    module: ModuleKind.NodeNext,
+    strict: true,
+    exactOptionalPropertyTypes: true,
+    noEmit: true,
+    skipDefaultLibCheck: true,
+    allowImportingTsExtensions: true,
+  })
+  const messages = diagnosticsOf(program).map((found) => `${found.fileName}: ${flattenDiagnosticMessage(found, '\n')}`)
   expect(messages).toEqual([])
-  expect(program.getSourceFiles().some(({ fileName }) => fileName.includes('@types/node'))).toBe(false)
+  expect(program.getSourceFileNames().some((name) => name.includes('@types/node'))).toBe(false)
 })

@@ -1,13 +1,13 @@
 /** `explore` on the manual's job for a provider that declines in a successful response. The code is taken from its page. */
 import { readFileSync } from 'node:fs'
 import type pg from 'pg'
-import ts from 'typescript'
 import { expect, test, vi } from 'vitest'
 import { fencesOf } from '../../scripts/docs/markdown.ts'
 import type { CallContext, LiveKind } from '../../src/index.ts'
 import type { ExploredEnd, FakeProvider } from '../../tools/testing/index.ts'
 import { builtExplore, builtTesting, problemOf } from '../support/built-explore.ts'
 import { sized } from '../support/sized.ts'
+import { transpile } from '../support/transpile.ts'
 
 // An exploration is many runs.
 vi.setConfig({ testTimeout: 1_200_000 })
@@ -19,9 +19,9 @@ const fences = fencesOf(readFileSync('docs/jobs/steps.md', 'utf8'))
 const BLOCK = fences.find(({ code }) => code.includes('declined:'))?.code ?? ''
 
 function optionsOf(code: string) {
-  const { outputText } = ts.transpileModule(code, { compilerOptions: { target: ts.ScriptTarget.ESNext } })
+  const program = transpile(code)
   const AsyncFunction = (async () => {}).constructor as FunctionConstructor
-  const define = new AsyncFunction('once', 'createCharge', `${outputText}\nreturn { once, renewal, kinds: [renewal] }`)
+  const define = new AsyncFunction('once', 'createCharge', `${program}\nreturn { once, renewal, kinds: [renewal] }`)
   return {
     tables: 'create table invoices (id text, charge text)',
     provider: () => builtTesting.fakeProvider(),

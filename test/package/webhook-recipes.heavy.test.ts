@@ -5,13 +5,13 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { resolve } from 'node:path'
 import type pg from 'pg'
-import ts from 'typescript'
 import { expect, onTestFinished, test } from 'vitest'
 import { type Fault, StandIn } from '../../examples/starters/checkout/stand-in.ts'
 import { fencesOf } from '../../scripts/docs/markdown.ts'
 import type { ExploredEnd } from '../../tools/testing/index.ts'
 import { builtExplore, builtTesting } from '../support/built-explore.ts'
 import type { Shop } from '../support/scenes/explored-checkout.ts'
+import { transpile } from '../support/transpile.ts'
 
 const [{ createOnce }, { postgres }, { webhook }, webhooks] = await Promise.all(
   ['', '/postgres', '/fetch', '/webhooks'].map((entry) => import(`effectively-once${entry}`)),
@@ -24,7 +24,7 @@ function declared(page: string, name: string, uses: object): Shop {
   const fences = fencesOf(readFileSync(page, 'utf8'))
   const { code = '' } = fences.findLast((one) => one.code.startsWith(`const ${name} =`)) ?? {}
   const all = { ...webhooks, ...uses }
-  const body = `${ts.transpile(code, { target: ts.ScriptTarget.ESNext })}\nreturn ${name}`
+  const body = `${transpile(code)}\nreturn ${name}`
   return new Compiled(...Object.keys(all), body)(...Object.values(all))
 }
 

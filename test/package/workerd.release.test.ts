@@ -51,7 +51,7 @@ export default {
 }`
 
 async function onWorkerd(source: string) {
-  const folder = await withPackage({ workerd: '1.20261217.1', esbuild: '0.28.2', pg: '8.23.1', hono: '5.0.9' })
+  const folder = await withPackage({ workerd: '1.20261217.1', esbuild: '0.28.2', pg: '8.23.1', hono: '5.0.10' })
   const [database, port] = await Promise.all([migratedDatabase(), freePort()])
   const pool = new pg.Pool({ connectionString: database.url })
   await pool.query('create table orders (id serial); create table receipts (order_id int)')

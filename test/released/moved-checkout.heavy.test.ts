@@ -2,13 +2,13 @@
 import { readFileSync } from 'node:fs'
 import { compileFunction } from 'node:vm'
 import pg from 'pg'
-import ts from 'typescript'
 import { expect, onTestFinished, test } from 'vitest'
 import { fencesOf } from '../../scripts/docs/markdown.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { type CallFacts, createOnce, type LiveKind, type LiveOp, rejected } from '../../src/index.ts'
 import { codeOf, PREVIOUS } from '../support/released-code.ts'
 import { advance } from '../support/tables.ts'
+import { transpile } from '../support/transpile.ts'
 import { databaseForOlderReleases } from '../support/upgraded-database.ts'
 import { drained } from './shop.ts'
 
@@ -159,7 +159,7 @@ function callWith<Result>(direction: 'in' | 'refund' | undefined, call: () => Re
 }
 
 function evaluate(page: string, given: object): { checkout: Checkout; unused: Checkout; onPaidWebhook: Pay } {
-  const code = ts.transpile(page.replace(/^import .*|^export /gm, ''), { target: ts.ScriptTarget.ESNext })
+  const code = transpile(page.replace(/^import .*|^export /gm, ''))
   return compileFunction(
     `${code}\nreturn { checkout, unused, onPaidWebhook }`,
     Object.keys(given),

@@ -1,8 +1,7 @@
 /** Compiles a few lines as if they stood in this folder, under the project's own settings. */
 import { resolve } from 'node:path'
-import ts from 'typescript'
-
-const virtual = resolve('test/support/compiled-lines.ts')
+import { createFileSystemLayer } from 'typescript/fs'
+import { API, type Diagnostic, flattenDiagnosticMessage, type Program, TypeFormatFlags } from 'typescript/sync'
 
 export interface Compiled {
   /** Type errors. */
@@ -11,43 +10,45 @@ export interface Compiled {
   readonly result: string | undefined
 }
 
+const CONFIG = resolve('test/support/compiled.tsconfig.json')
+const pathOf = (name: string): string => resolve(`test/support/compiled-${name}.ts`)
+
 /** Compiles several programs at once. */
 export function compile(programs: Readonly<Record<string, string>>): Record<string, Compiled> {
-  const config = ts.getParsedCommandLineOfConfigFile(
-    'tsconfig.json',
-    { noEmit: true },
-    {
-      ...ts.sys,
-      onUnRecoverableConfigFileDiagnostic: (diagnostic) => {
-        throw new Error(ts.flattenDiagnosticMessageText(diagnostic.messageText, '\n'))
-      },
-    },
-  )
-  const options: ts.CompilerOptions = { ...config?.options, isolatedDeclarations: false, declaration: false }
-  const files = new Map(Object.entries(programs).map(([name, code]) => [virtual.replace('lines', name), code]))
-  const host = ts.createCompilerHost(options)
-  const read = host.readFile.bind(host)
-  const exists = host.fileExists.bind(host)
-  host.readFile = (path) => files.get(path) ?? read(path)
-  host.fileExists = (path) => files.has(path) || exists(path)
-  host.getSourceFile = (path, target) => {
-    const text = host.readFile(path)
-    return text === undefined ? undefined : ts.createSourceFile(path, text, target)
+  const files = Object.entries(programs).map(([name, code]) => [pathOf(name), code] as const)
+  const config = {
+    extends: resolve('tsconfig.json'),
+    compilerOptions: { isolatedDeclarations: false, declaration: false },
+    include: [],
+    files: files.map(([path]) => path),
   }
-  const program = ts.createProgram([...files.keys()], options, host)
+  using compiler = new API()
+  const fileSystem = createFileSystemLayer([...files, [CONFIG, JSON.stringify(config)]])
+  const program = compiler.createSnapshot({ openProjects: [CONFIG], fileSystem }).getConfiguredProject(CONFIG)?.program
+  if (program === undefined) throw new Error('the compiler has not opened the project')
   return Object.fromEntries(
-    [...files.keys()].map((path, index) => {
-      const source = program.getSourceFile(path)
-      const found = source === undefined ? [] : ts.getPreEmitDiagnostics(program, source)
-      const errors = found.map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, '\n'))
-      return [Object.keys(programs)[index] ?? '', { errors, result: typeOfResult(program, source) }]
+    Object.keys(programs).map((name) => {
+      const errors = diagnosticsOf(program, pathOf(name)).map((found) => flattenDiagnosticMessage(found, '\n'))
+      return [name, { errors, result: typeOfResult(program, pathOf(name)) }]
     }),
   )
 }
 
-function typeOfResult(program: ts.Program, source: ts.SourceFile | undefined): string | undefined {
-  const checker = program.getTypeChecker()
+/** The errors of the settings and of one file, or of all files. */
+export function diagnosticsOf(program: Program, path?: string): readonly Diagnostic[] {
+  return [
+    ...program.getConfigFileParsingDiagnostics(),
+    ...program.getProgramDiagnostics(),
+    ...program.getSyntacticDiagnostics(path),
+    ...program.getGlobalDiagnostics(),
+    ...program.getSemanticDiagnostics(path),
+  ]
+}
+
+function typeOfResult(program: Program, path: string): string | undefined {
+  const { checker } = program.getProject()
+  const source = program.getSourceFile(path)
   const module = source && checker.getSymbolAtLocation(source)
   const result = module && checker.getExportsOfModule(module).find(({ name }) => name === 'result')
-  return result && checker.typeToString(checker.getTypeOfSymbol(result), undefined, ts.TypeFormatFlags.NoTruncation)
+  return result && checker.typeToString(checker.getTypeOfSymbol(result), undefined, TypeFormatFlags.NoTruncation)
 }

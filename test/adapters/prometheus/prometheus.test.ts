@@ -1,4 +1,5 @@
 /** The entry point on the real prom-client. The events are put into the stream directly; ./warnings.heavy.test.ts has a real shop. */
+import successor from '@prometheus-io/client'
 import promClient, { AggregatorRegistry, Histogram, Registry } from 'prom-client'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { NAMES_MAX } from '../../../src/adapters/prometheus/bounded-counts.ts'
@@ -107,6 +108,18 @@ test('the module stands for its default registry, also after a clear', async () 
   events.emit('job.takenOver', 'pay')
   promClient.register.resetMetrics()
   expect(above(await scrape(promClient.register), 'takeovers_total')).toEqual({ pay: 1 })
+})
+
+test('@prometheus-io/client gives the same scrape as prom-client, from the module and from a registry', async () => {
+  const { once, registry, events } = exported()
+  const own = new successor.Registry()
+  onTestFinished(() => successor.register.clear())
+  for (const client of [successor, own]) onTestFinished(prometheus(once, client, { readsDatabase: false }))
+  events.emit('job.takenOver', 'pay')
+  events.emit('relay.published', 'paid', { count: 3, durationMs: 500 })
+  const expected = await scrape(registry)
+  expect(expected).toMatchObject({ 'takeovers_total{name="pay"}': 1, confirm_duration_seconds_sum: 1.5 })
+  expect([await scrape(successor.register), await scrape(own)]).toEqual([expected, expected])
 })
 
 test('OpenMetrics and default labels give the same names at each scrape', async () => {

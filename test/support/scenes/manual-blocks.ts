@@ -2,13 +2,13 @@
 import { readFileSync } from 'node:fs'
 import express from 'express'
 import type pg from 'pg'
-import ts from 'typescript'
 import { expect } from 'vitest'
 import { withExtracts } from '../../../scripts/docs/extracts.ts'
 import { fencesOf } from '../../../scripts/docs/markdown.ts'
 import type { ExploredEnd, FakeProvider } from '../../../tools/testing/index.ts'
 import { builtTesting } from '../built-explore.ts'
 import { sized } from '../sized.ts'
+import { transpile } from '../transpile.ts'
 import type { Shop } from './explored-checkout.ts'
 
 export type End = ExploredEnd<Shop, FakeProvider>
@@ -33,12 +33,12 @@ export function block(page: string, from: string, names: string, until?: string)
   const { code = '' } = fencesOf(text).find((fence) => fence.code.includes(from)) ?? {}
   expect(code, `${page} has "${from}"`).toContain(until ?? from)
   const part = until === undefined ? code : code.slice(code.indexOf(from), code.indexOf(until, code.indexOf(from)))
-  const { outputText } = ts.transpileModule(part, { compilerOptions: { target: ts.ScriptTarget.ESNext } })
+  const program = transpile(part)
   return async (uses) => {
     const all = { ...core, ...ofExpress, ...ofLedger, customerOf: () => 'ann', ...uses }
     return {
       ...all,
-      ...(await new AsyncFunction(...Object.keys(all), `${outputText}\nreturn { ${names} }`)(...Object.values(all))),
+      ...(await new AsyncFunction(...Object.keys(all), `${program}\nreturn { ${names} }`)(...Object.values(all))),
     }
   }
 }

@@ -1,8 +1,9 @@
 /** The first test of docs/jobs/testing.md in a user's project, under each test runner. */
 import { readFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
-import ts from 'typescript'
+import { ModuleKind } from 'typescript/sync'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { transpile } from '../../support/transpile.ts'
 import { installPacked, projectIn, shell } from '../drill/user-project.ts'
 
 let root: string
@@ -13,13 +14,12 @@ afterAll(() => rm(root, { recursive: true, force: true }))
 
 const SHOP = readFileSync('examples/tests/booking.ts', 'utf8')
 const TEST = readFileSync('examples/tests/explore.test.ts', 'utf8').replace('tables:', 'faultsMax: 1, tables:')
-const asCommonJs = (code: string) =>
-  ts.transpile(code, { module: ts.ModuleKind.CommonJS, target: ts.ScriptTarget.ES2022, esModuleInterop: true })
+const asCommonJs = (code: string) => transpile(code, ModuleKind.CommonJS)
 
 const RUNNERS = {
   'node:test': (shop: string) => ({
-    line: 'node --import tsx --test a.test.ts',
-    files: { 'booking.ts': shop, 'a.test.ts': TEST },
+    line: 'node --test a.test.ts',
+    files: { 'package.json': '{ "type": "module" }', 'booking.ts': shop, 'a.test.ts': TEST },
   }),
   Vitest: (shop: string) => ({
     line: 'node node_modules/vitest/vitest.mjs run --testTimeout 600000',
