@@ -1,7 +1,7 @@
 /** The first statement of a work travels with the gate, and the others wait for its answer. Their order must not change. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { type OrdersDatabase, openOrdersDatabase, POOLS } from '../../support/scenes/orders-database.ts'
 
 let db: OrdersDatabase
@@ -33,12 +33,15 @@ async function orderOf(config: pg.PoolConfig, work: (tx: pg.PoolClient) => Promi
 
 describe.each(POOLS)('%s pool', (_name, config) => {
   test('a statement from the callback of the first one runs after those that were sent before it', async () => {
+    // Three overlapping statements fill the queue of pg, which pg deprecates with one notice per process.
+    using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
     const work = (tx: pg.PoolClient) =>
       new Promise((resolve) => {
         tx.query(append('a'), () => tx.query(append('c'), resolve))
         tx.query(append('b'), () => {})
       })
     expect(await orderOf(config, work)).toBe('abc')
+    expect(warned.mock.calls.filter(([text]) => !String(text).includes('already executing a query'))).toEqual([])
   })
 
   test('the first statement runs first if a tracing wrapper copies the arguments of query', async () => {

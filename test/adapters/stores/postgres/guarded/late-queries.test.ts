@@ -43,7 +43,8 @@ const written = async () => (await pool.query('select name from written order by
 const failAtCommit = () => pool.query('insert into pair values (1), (1)')
 const loseConnection = () => pool.query('select pg_terminate_backend(pg_backend_pid())')
 
-const signals = new EventEmitter()
+// One test leaves dozens of branches that wait for the same signal.
+const signals = new EventEmitter().setMaxListeners(0)
 let branches: Promise<string>[] = []
 beforeEach(async () => {
   branches = []
