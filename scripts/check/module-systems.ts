@@ -123,8 +123,8 @@ function writeApplications(): void {
   write('tsconfig.json', '{}')
   write('application.js', source)
   using compiler = new API()
-  const compilerOptions = { module: ModuleKind.CommonJS, target: ScriptTarget.ES2022 }
-  const { outputText } = compiler.transpileModule(source, { compilerOptions })
+  const commonJs = { module: ModuleKind.CommonJS, target: ScriptTarget.ES2022 }
+  const { outputText } = compiler.transpileModule(source, { compilerOptions: commonJs })
   write('application.cjs', outputText)
   write('application-both.js', withRequired(source))
 

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { dirname, join, normalize } from 'node:path'
 import { API, flattenDiagnosticMessage, ModuleKind, ScriptTarget } from 'typescript/sync'
 import { expect, test } from 'vitest'
