@@ -54,7 +54,7 @@ const OF_HOSTS = [
 const OF_PROCESSES = [
   ...below('adapters', 'runners/pg-boss.', 'stores/postgres/standby.'),
   ...below('crash', 'transaction-races.', 'transaction-lost-answers.', 'transaction-shared-connections.'),
-  ...below('tools', 'cli/cli.', 'cli/quarantine.', 'drill/drill.', 'drill/former-labels.'),
+  ...below('tools', 'cli/cli.', 'cli/quarantine.', 'drill/drill.'),
   'domain/relay/relay-poison.',
 ]
 
