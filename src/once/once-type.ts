@@ -37,7 +37,6 @@ import type { LiveWorkContext } from '../domain/transaction/context.ts'
 import type { OnceEvent } from '../shared/events/event.ts'
 import type { InputOf, StandardSchema } from '../shared/standard-schema.ts'
 
-/** Only a kind with `key` takes a short reference in `cancel` and `signal`. */
 type KindWith<Key, Tx, Payload, Result> = [Key] extends [object]
   ? KeyedKind<Tx, Payload, Result>
   : LiveKind<Tx, Payload, Result>

@@ -221,7 +221,7 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorFacts>> = {
     false,
     false,
     null,
-    'The result contains a value that JSON cannot keep unchanged, such as a Date, a BigInt or undefined.',
+    'The result contains a value that JSON cannot keep unchanged, such as a Date, a BigInt, a Map, or undefined in a list.',
     'Return plain data: dates and big integers as strings, bytes as base64.',
   ),
   OUTCOME_TOO_LARGE: facts(

@@ -37,9 +37,6 @@ export abstract class JsonWalk {
     return undefined
   }
 
-  /** Checks the name of a member before its value, unless the policy has an `order`. */
-  protected checkName(_name: string): void {}
-
   protected addItem(text: string, _item: string | undefined): string {
     return text
   }
@@ -89,7 +86,6 @@ export abstract class JsonWalk {
       // In exactly this form V8 reads the members by position, which is faster than by the names of Object.keys.
       for (const name in members) {
         if (!Object.prototype.hasOwnProperty.call(members, name)) continue
-        this.checkName(name)
         text = this.#member(text, name, members[name], depth)
       }
     } else {

@@ -2,8 +2,8 @@
  * Outcome: the result of a work, as text that survives storage unchanged.
  *
  * The first caller gets the decoded stored form too, so that it and every replay see the same (I3). A value that JSON
- * would change silently is refused before anything is committed (B19): BigInt, Date, Buffer, undefined members,
- * NaN, class instances. Text is stored as text, so U+0000 and lone surrogates survive as escapes.
+ * would change silently is refused before anything is committed (B19): BigInt, Date, Buffer, undefined in a list,
+ * NaN, class instances. An undefined field is dropped, because it reads the same afterwards. Text is stored as text, so U+0000 and lone surrogates survive as escapes.
  *
  * @module
  */
@@ -37,6 +37,8 @@ export interface Subject {
   readonly takesLong?: boolean
   /** It may have an ObjectId, which is read back as a string, as from the payload of a message. */
   readonly takesObjectId?: boolean
+  /** An undefined field is refused too. */
+  readonly needsAllFields?: boolean
 }
 
 const RESULT: Subject = { name: 'The result', limit: 'outcomeBytesMax' }
@@ -138,11 +140,17 @@ class OutcomeWalk extends JsonWalk {
     )
   }
 
-  leaf(value: unknown): undefined {
+  leaf(value: unknown): string | undefined {
     this.#count(typeof value === 'string' ? value.length + 2 : 1)
-    if (typeof value === 'string' || typeof value === 'boolean' || value === null || Number.isFinite(value)) return
+    if (typeof value === 'string' || typeof value === 'boolean' || value === null || Number.isFinite(value)) return ''
+    if (value === undefined && this.#subject.needsAllFields !== true) return undefined
     if (this.#subject.takesLong === true && isLongInteger(value)) this.isLong = true
     else refusePart(typeof value === 'number' || value === undefined ? String(value) : `a ${typeof value}`)
+    return ''
+  }
+
+  override addItem(_text: string, item: string | undefined): string {
+    return item ?? refusePart('undefined')
   }
 
   convert(value: object): unknown {
@@ -163,8 +171,9 @@ class OutcomeWalk extends JsonWalk {
     if (!isList && typeof (value as { toJSON?: unknown }).toJSON === 'function') refusePart('an object with toJSON')
   }
 
-  override checkName(name: string): void {
+  override addMember(text: string, name: string): string {
     this.#count(name.length + 3)
+    return text
   }
 
   override leave(value: object): string {

@@ -10,6 +10,7 @@ import { OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import type { Outbox, OutboxBuffer } from '../outbox/buffer.ts'
 import type { Message } from '../outbox/message.ts'
+import { outsideHandler } from './handler-context.ts'
 import { Joined, type Origin } from './joined-calls.ts'
 import { filtered, isRolledBack, lateWrite, type Undoable } from './late-writes.ts'
 import type { Cause, CauseSource, Link } from './links.ts'
@@ -299,7 +300,7 @@ export function outsideTransaction<T>(call: () => T): T {
 
 /** Runs `call` in the context of no work. A socket that it opens keeps that context for all later users. */
 export function withoutWork<T>(call: () => T): T {
-  return running.getStore() === undefined ? call() : running.run(undefined, call)
+  return running.getStore() === undefined ? outsideHandler(call) : running.run(undefined, outsideHandler<T>, call)
 }
 
 /** Skips ended functions. Otherwise works that each start the next would form an endless chain. */

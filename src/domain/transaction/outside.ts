@@ -5,6 +5,7 @@
  */
 
 import { outsideTransaction } from './current-work.ts'
+import { outsideHandler } from './handler-context.ts'
 
 /**
  * Runs `work` outside of the guarded transaction: its jobs, its ledger entries and its queries through a guarded pool commit by
@@ -18,7 +19,7 @@ export function outside<T>(work: () => PromiseLike<T>): Promise<T>
 export function outside<T>(work: () => T): T
 export function outside(work: () => unknown): unknown {
   return outsideTransaction(() => {
-    const result = work()
+    const result = outsideHandler(work)
     // A query of Prisma, Knex or Drizzle starts when it is awaited, and the caller awaits it inside the transaction.
     return typeof (result as Partial<PromiseLike<unknown>> | undefined)?.then === 'function'
       ? Promise.resolve(result)

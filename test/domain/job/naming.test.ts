@@ -61,7 +61,7 @@ test('a reference that could only miss its job is refused', async () => {
   const once = open()
   const [plain, keyed] = [once.define('a', { handler() {} }), once.define('b', BY_ID)]
   const scoped = once.define('c', BY_TENANT)
-  await expect(plain.add(ADA)).rejects.toThrow('has no key')
+  await expect(plain.cancel(ADA as never)).rejects.toThrow('not its payload')
   await expect(plain.cancel(7 as never)).rejects.toThrow('{ scope, key }')
   await expect(keyed.cancel({ tenant: 'acme', key: 7 })).rejects.toThrow('without a tenant')
   await expect(scoped.cancel(7)).rejects.toThrow('{ tenant, key }')
@@ -86,7 +86,6 @@ test('the schema reports a payload that has no key', async () => {
 test.for<[object, string]>([
   [{ key: 'id' }, 'function'],
   [{ scope: 'acme' }, 'function'],
-  [{ key: undefined }, 'also needs key'],
   [{ exactScope: 'shop' }, 'scope or exactScope'],
 ])('%j fails in define', ([wrong, cure]) => {
   expect(() => open().define('a', { ...BY_TENANT, ...wrong })).toThrow(cure)

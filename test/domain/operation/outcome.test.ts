@@ -42,7 +42,6 @@ const REFUSED: readonly (readonly [string, unknown])[] = [
   ['an invalid Date', new Date(Number.NaN)],
   ['a Buffer', { bytes: Buffer.from('x') }],
   ['a typed array', new Uint8Array(2)],
-  ['an undefined member', { a: undefined }],
   ['an undefined item', [1, undefined]],
   ['a gap in a list', [1, , 2]], // oxlint-disable-line no-sparse-arrays
   ['NaN', { ratio: Number.NaN }],

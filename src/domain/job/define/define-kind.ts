@@ -6,6 +6,7 @@
 
 import { withDerivedSecrets } from '../../../encryption/derived-secrets.ts'
 import { ringWithin } from '../../../encryption/key-ring.ts'
+import { inOwnWords } from '../../../shared/error-name.ts'
 import { isOnceError } from '../../../shared/errors.ts'
 import { Lazy } from '../../../shared/lazy.ts'
 import { withIdsAsText } from '../../../shared/object-id.ts'
@@ -52,6 +53,7 @@ import {
 } from '../kind.ts'
 import { batchingOf, handlerOfOne } from '../kind-options/batch.ts'
 import { costMs, declareLimit } from '../kind-options/limit.ts'
+import { refuseRepeatable, refuseWhenExists } from '../naming/fresh-key.ts'
 import { Naming, type NamingOptions } from '../naming/naming.ts'
 import { type LeaseSettings, START_OPTIONS, type StartOptions, WAIT_OPTIONS } from '../options.ts'
 import { callWithStored, checkedStart, refuseInvalid } from '../payload/checked-payload.ts'
@@ -137,6 +139,8 @@ export function defineKind<Tx, Payload, Result>(
     // A request without a body is the caller's mistake, like any other payload that does not fit.
     if (payload === undefined && settings.schema !== undefined)
       throw new InvalidPayload(name, [{ message: 'The payload is missing' }], 'is missing')
+    if (payload === undefined)
+      throw inOwnWords(new TypeError(`a job of ${name} needs a payload; pass null if it has none`))
     if (isRefund) refuseSecondRefund(name, naming, job, isLatest)
     const attemptWith = (one: unknown) =>
       firstAttempt(engine, { scope, key, payload: one, madeAt, ignoreMembers: checked.ignoreMembers }, name)
@@ -158,6 +162,7 @@ export function defineKind<Tx, Payload, Result>(
   }
   const prepared = async (job: Job<Payload>, startOptions: StartOptions): Promise<Start<Tx>> => {
     const [cause, tie] = [causeAround(), (job as { [PARENT]?: Tie } | undefined)?.[PARENT]]
+    refuseWhenExists(name, job?.key, startOptions?.whenExists)
     const wanted = await toStore(wantedOf(job, startOptions?.whenExists === 'latest'))
     refuseOwnJob(wanted.attempt.id, name)
     if (isRefund) causeSourceAround()?.startsRefund?.()
@@ -176,6 +181,7 @@ export function defineKind<Tx, Payload, Result>(
   }
   const callName = `${name}.start`
   const startOutside = async (job: Job<Payload>, startOptions: StartOptions, ended?: WorkInTransaction) => {
+    refuseRepeatable(name, job?.key, 'add')
     const start = await prepared(job, startOptions)
     if (ended !== undefined) await admitLateCall(ended, callName)
     const started = await startAlone(start)
@@ -217,6 +223,8 @@ export function defineKind<Tx, Payload, Result>(
     },
     async startIn(given, job, startOptions = {}) {
       const tx = handleOf(engine, given)
+      const work = workInTransaction()
+      if (work?.open !== true) refuseRepeatable(name, job?.key, 'add')
       // The caller may change its objects once this call has returned. `write` gets an error, unless the savepoint token fails first.
       const preparing = prepared(job, startOptions)
       preparing.catch(() => {})
@@ -228,7 +236,6 @@ export function defineKind<Tx, Payload, Result>(
         // Nothing is awaited before `withSavepointToken`, or the caller's next statement would come first.
         return withSavepointToken(engine.store, tx, write)
       }
-      const work = workInTransaction()
       // A schema may take longer than the rest of a work that does not await this call.
       const started = await (schema !== undefined && work?.open === true ? joinedOf(work).run(call) : call())
       if (!isChange(started)) return started
@@ -241,7 +248,16 @@ export function defineKind<Tx, Payload, Result>(
       const around = workInTransaction()
       const work = around?.origin?.store === engine.flow.origin?.store ? around : undefined
       const open = work?.open === true ? work : undefined
-      const starter = { name, prepared, stored: (delayMs?: number) => wake.notify(name, delayMs), join }
+      const unguarded: typeof prepared = async (job, startOptions) => {
+        refuseRepeatable(name, job?.key, 'startMany')
+        return await prepared(job, startOptions)
+      }
+      const starter = {
+        name,
+        prepared: open === undefined ? unguarded : prepared,
+        stored: (delayMs?: number) => wake.notify(name, delayMs),
+        join,
+      }
       if (work !== undefined && (open === undefined || isRolledBack(work)))
         return admitLateCall(work, callName).then(() => startMany(starter, jobs, manyOptions, undefined))
       const starting = startMany(starter, jobs, manyOptions, open)
@@ -262,10 +278,18 @@ export function defineKind<Tx, Payload, Result>(
           : handlers.get(op.version)?.(op, payload as Payload)
       const handle = (op: LiveOp<Tx>) =>
         schema === undefined ? handler(op, withIdsAsText(job.payload)) : callWithStored(engine, handler, op, settings)
-      const flow = (call?: Call) =>
-        toStore(wantedOf(job)).then((wanted) =>
-          runWanted<Tx, never, never>(engine, wanted, keepingEarlyError(handle), run, isTrusted(wanted), call),
+      const flow = async (call?: Call) => {
+        refuseRepeatable(name, job?.key, 'run')
+        const wanted = await toStore(wantedOf(job))
+        return await runWanted<Tx, never, never>(
+          engine,
+          wanted,
+          keepingEarlyError(handle),
+          run,
+          isTrusted(wanted),
+          call,
         )
+      }
       const { events } = engine.reporter
       return events.isHeard && !isOurKey ? called(events, 'run', name, undefined, flow) : flow()
     },

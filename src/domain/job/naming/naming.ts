@@ -1,5 +1,5 @@
 /**
- * Naming: how a kind with the option `key` finds scope and key of a job, from its payload or from a short reference.
+ * Naming: how a kind finds scope and key of a job, from its payload or from a short reference.
  *
  * The scope ends with the kind's name, so two kinds never collide. It begins with the tenant, because search and `erase` select by
  * the first parts.
@@ -11,6 +11,7 @@ import { inOwnWords } from '../../../shared/error-name.ts'
 import type { ObjectIdLike } from '../../../shared/object-id.ts'
 import { describe, refuseUnknownOptions } from '../../../shared/options.ts'
 import { type ScopeInput, scopePart, scopeParts } from '../../operation/identity.ts'
+import { freshKey } from './fresh-key.ts'
 
 /** An integer is the same key as its decimal digits, and an ObjectId as its hex digits. */
 export type JobKey = string | number | bigint | ObjectIdLike
@@ -21,10 +22,16 @@ export interface JobName {
 }
 
 /** A job of `add` is named by its key, or by `{ tenant, key }` if its kind has the option `scope`. */
-export type JobReference = JobKey | { readonly tenant: ScopeInput; readonly key: JobKey } | JobName
+export type JobReference<Key = JobKey> = Key | { readonly tenant: ScopeInput; readonly key: Key } | JobName
 
 export interface NamingOptions<Payload> {
-  /** Returns the key of a job from the payload that `add` gets, before any `schema`. Default none: jobs need `start`. */
+  /**
+   * Returns the key of a job from the payload that `add` gets, before any `schema`. Default: a fresh key, so that each `add` is a new job.
+   *
+   * @remarks
+   * A job with a fresh key is refused with a `TypeError` where a repeat would add it again: in a handler outside `op.transaction`, and in
+   * `startMany` outside a guarded transaction. It takes no `whenExists`.
+   */
   readonly key?: ((payload: Payload) => JobKey) | undefined
   /** Returns the tenant of a job of `add`. The job's scope is the tenant followed by the kind's name. Default: the name alone. */
   readonly scope?: ((payload: Payload) => ScopeInput) | undefined
@@ -47,8 +54,6 @@ export class Naming {
   constructor(kind: string, { key, scope, exactScope }: NamingOptions<unknown>) {
     if (scope !== undefined && exactScope !== undefined)
       throw new TypeError('once.define takes scope or exactScope; keep exactScope if jobs were started under it')
-    if (key === undefined && (scope ?? exactScope) !== undefined)
-      throw new TypeError('once.define: a kind with a scope also needs key, such as (payload) => payload.id')
     if (exactScope !== undefined && typeof exactScope !== 'function') scopeParts(exactScope)
     this.#kind = kind
     this.options = { key, scope, exactScope }
@@ -61,16 +66,19 @@ export class Naming {
 
   ofPayload(payload: unknown): JobName {
     const { key, scope, exactScope } = this.options
-    if (key === undefined) throw this.#mistake('has no key. Give once.define one, such as (payload) => payload.id')
-    if (payload === undefined) throw this.#mistake('needs a payload')
-    return this.#named(key(payload), typeof exactScope === 'function' ? exactScope(payload) : scope?.(payload))
+    if (payload === undefined) throw this.#mistake('needs a payload; pass null if it has none')
+    return this.#named(
+      key === undefined ? freshKey() : key(payload),
+      typeof exactScope === 'function' ? exactScope(payload) : scope?.(payload),
+    )
   }
 
   ofReference(reference: JobReference): JobName {
     const { key, scope } = this.options
     const given = scopePart(reference) as JobReference | null
     if (typeof given !== 'object' || given === null) {
-      if (key === undefined) throw this.#mistake('has no option key, so name its job by { scope, key }')
+      if (key === undefined && typeof reference !== 'string')
+        throw this.#mistake('has no option key, so name its job by the key from job(), or by { scope, key }')
       if (this.hasTenants) throw this.#mistake(`has tenants, so name its job by { ${scope ? 'tenant' : 'scope'}, key }`)
       return this.#named(given, undefined)
     }
@@ -82,7 +90,7 @@ export class Naming {
     // With the tenant in the place of the scope, a cancel would miss its job and only answer `notFound`.
     if (scope !== undefined && !('scope' in given && scopeParts(given.scope).at(-1) === this.#kind))
       throw this.#mistake('adds its name to the scope, so name its job by { tenant, key }')
-    if (key !== undefined && !('scope' in given)) throw this.#mistake('takes the key of a job here, not its payload')
+    if (!('scope' in given)) throw this.#mistake('takes the key of a job here, not its payload')
     return given as JobName
   }
 

@@ -7,6 +7,7 @@
 import { withReason } from '../../../shared/error-subtype.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import type { HeldLease } from '../../lease/lease.ts'
+import { asHandler } from '../../transaction/handler-context.ts'
 
 /** Rejects after `timeoutMs` even if the handler ignores its signal. */
 export function inTime(held: HeldLease, timeoutMs: number, handle: () => unknown): Promise<unknown> {
@@ -29,13 +30,9 @@ export function inTime(held: HeldLease, timeoutMs: number, handle: () => unknown
       refuse(reason)
     }
     held.listen(fail)
-    try {
-      Promise.resolve(handle()).then((value) => {
-        end()
-        resolve(value)
-      }, fail)
-    } catch (error) {
-      fail(error as Error)
-    }
+    asHandler(held, handle).then((value) => {
+      end()
+      resolve(value)
+    }, fail)
   })
 }

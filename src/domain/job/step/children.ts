@@ -38,6 +38,8 @@ interface List {
   readonly digest: string
   readonly seed?: string
   readonly prefix?: string
+  /** The kind had an option for its scope. Otherwise the children have the scope of their parent. */
+  readonly hasOwnScope?: true | undefined
 }
 
 /** A worker of 0.5.0 would give these children other keys. This mark makes it fail with STEP_CHANGED instead. */
@@ -54,19 +56,24 @@ export async function startChildren<Tx, Payload, Result>(
   refuseNesting('A step')
   const { op, port, history, admission } = run
   const settings = checked(run, name, given, payloads, options)
-  const hasKeys = settings.naming?.options.key !== undefined
+  const naming = settings.naming?.options
+  const hasKeys = naming?.key !== undefined
+  const hasOwnScope = (naming?.scope ?? naming?.exactScope) !== undefined || undefined
   const kind = given as LiveKind<Tx, Payload, Result>
   const keyed = hasKeys ? payloads.map((payload) => kind.job(payload)) : undefined
   const digest = digestOf(keyed?.map(({ scope, key }) => [scope, key]) ?? payloads)
   const storedName = history.storedName(name)
   const list = await op.memo<List>(name, async () =>
     keyed === undefined
-      ? { digest: SEEDED + digest, seed: await seedOf(run.engine, port.operationId, op.key, storedName) }
+      ? { digest: SEEDED + digest, seed: await seedOf(run.engine, port.operationId, op.key, storedName), hasOwnScope }
       : { digest },
   )
   if (list.digest.replace(SEEDED, '') !== digest) throw admission.suspend(otherList(name))
-  const jobs =
-    keyed ?? keysOf(list, payloads).map((key, at) => ({ scope: op.scope, key, payload: payloads[at] as Payload }))
+  const childOf = (key: string, at: number) => {
+    const payload = payloads[at] as Payload
+    return { scope: list.hasOwnScope ? kind.job(payload).scope : op.scope, key, payload }
+  }
+  const jobs = keyed ?? keysOf(list, payloads).map(childOf)
   const children = new StartedChildren(run, { name, kind, settings, options })
   run.children.push(children)
   // Not `op.onRejected`, which would count as the compensation of the step before.

@@ -11,6 +11,7 @@ import { AsyncResource } from 'node:async_hooks'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import type { EffectPort } from '../../effect/step-writes.ts'
 import { currentWork, isInside, runStep } from '../../transaction/current-work.ts'
+import { asHandler } from '../../transaction/handler-context.ts'
 import { checkName } from '../naming/step-name.ts'
 import type { EndedStep } from './finished-steps.ts'
 import { STEPS_MAX } from './history.ts'
@@ -58,7 +59,7 @@ export class Compensation<Tx> {
     const start = (op: LiveOp<Tx>) =>
       runStep(this, () => {
         this.#running = { context: currentWork() as object, op }
-        return work()
+        return asHandler(this.#port.held, work)
       })
     // The work keeps the application's async context, such as its tenant or its trace.
     this.#works.set(name, AsyncResource.bind(start))

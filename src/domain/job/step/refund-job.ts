@@ -93,8 +93,11 @@ function needOf(refund: LeaseSettings, payer: LeaseSettings): string | undefined
   if (refund.retentionMs <= payer.retentionMs)
     return `a retentionMs above ${payer.retentionMs}, or a late webhook would refund again`
   if (payer.encryption !== undefined && refund.encryption === undefined) return 'encryption too'
-  if (payer.naming?.options.key === undefined || payer.naming.hasTenants === refund.naming?.hasTenants) return undefined
-  return payer.naming.hasTenants
+  const { naming } = payer
+  // Without `key` and `scope`, each job may have a scope of its own.
+  if (naming === undefined || (naming.options.key === undefined && !naming.hasTenants)) return undefined
+  if (naming.hasTenants === refund.naming?.hasTenants) return undefined
+  return naming.hasTenants
     ? 'perTenant: true, because two tenants may have the same id'
     : 'to drop perTenant, because this kind has no tenant'
 }

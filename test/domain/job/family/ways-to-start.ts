@@ -96,6 +96,11 @@ export const WAYS_TO_START: Readonly<Record<string, WayToStart>> = {
       return { starter: { id: await s.waitingId() } }
     },
   },
+  'add without a key, in a route': { kind: 'keyless', start: (s) => s.route({}, () => s.caused.add(PAYLOAD)) },
+  'add without a key, in a step': {
+    kind: 'keyless',
+    start: (s) => s.inJob((op) => op.transaction('add', () => s.caused.add(PAYLOAD))),
+  },
   'child with key': { isChild: true, start: (s) => s.inJob(s.startChild) },
   'child without key': { kind: 'keyless', isChild: true, start: (s) => s.inJob(s.startChild) },
   undo: {
