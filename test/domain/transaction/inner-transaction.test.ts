@@ -4,6 +4,7 @@ import pg from 'pg'
 import { afterAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { guardedPool, madeOrExisting, postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce, currentOutbox, type LiveWorkContext, outside, rejected } from '../../../src/index.ts'
+import { handled } from '../../../src/shared/unawaited.ts'
 import { sceneOn } from '../../adapters/stores/postgres-js/scene.ts'
 import { migratedDatabase } from '../../support/database.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -187,7 +188,8 @@ describe('I6: a savepoint', () => {
   test('refuses the event of a branch whose read was under way at the rollback', async () => {
     const outlive = async (client: pg.PoolClient) => {
       let late: Promise<unknown> | undefined
-      await undo(client, async () => void (late = client.query('select').then(() => event('bad'))))
+      // The branch fails before the rollback has ended, so it needs its handler from the start.
+      await undo(client, async () => void (late = handled(client.query('select').then(() => event('bad')))))
       await expect(late).rejects.toMatchObject(REFUSED)
     }
     await run(({ tx }) => outlive(tx))
