@@ -23,8 +23,9 @@ import { PURGE_OPTIONS } from '../../src/admin/purge/options.ts'
 import { EFFECT_OPTIONS } from '../../src/domain/effect/settings.ts'
 import { INBOX_OPTIONS } from '../../src/domain/inbox/hosted/create-inbox.ts'
 import { CONSUMER_OPTIONS } from '../../src/domain/inbox/settings.ts'
-import { KIND_OPTIONS } from '../../src/domain/job/kind.ts'
-import { RUN_OPTIONS, START_OPTIONS, STEP_OPTIONS, STOP_OPTIONS } from '../../src/domain/job/options.ts'
+import { KIND_OPTIONS } from '../../src/domain/job/define-options.ts'
+import { RUN_OPTIONS, STEP_OPTIONS, STOP_OPTIONS } from '../../src/domain/job/options.ts'
+import { START_OPTIONS } from '../../src/domain/job/start/options.ts'
 import { START_MANY_OPTIONS } from '../../src/domain/job/start/start-many.ts'
 import { WORKER_OPTIONS } from '../../src/domain/job/worker/options.ts'
 import { TIMED_WORK_OPTIONS } from '../../src/domain/lifecycle/timed-options.ts'
@@ -90,9 +91,12 @@ const SECTIONS: readonly Section[] = [
   { title: 'op.transaction', options: ['src/domain/job/options.ts', 'StepTransactionOptions', STEP_OPTIONS] },
   { title: 'op.effect', options: ['src/domain/effect/undo-options.ts', 'AllEffectOptions', EFFECT_OPTIONS] },
   { title: 'once.stop', options: ['src/domain/job/options.ts', 'StopOptions', STOP_OPTIONS] },
-  { title: 'once.define', options: ['src/domain/job/kind.ts', 'AllKindOptions', KIND_OPTIONS] },
+  { title: 'once.define', options: ['src/domain/job/define-options.ts', 'AllKindOptions', KIND_OPTIONS] },
   { title: 'once.defineRefund', options: ['src/domain/payment/refund-kind.ts', 'OwnRefundOptions', REFUND_OPTIONS] },
-  { title: 'add, start and startIn of a kind', options: ['src/domain/job/options.ts', 'StartOptions', START_OPTIONS] },
+  {
+    title: 'add, start and startIn of a kind',
+    options: ['src/domain/job/start/options.ts', 'StartOptions', START_OPTIONS],
+  },
   {
     title: 'startMany of a kind',
     options: ['src/domain/job/start/start-many.ts', 'StartManyOptions', START_MANY_OPTIONS],

@@ -8,7 +8,6 @@ import { withDerivedSecrets } from '../../../encryption/derived-secrets.ts'
 import { ringWithin } from '../../../encryption/key-ring.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { isOnceError } from '../../../shared/errors.ts'
-import { Lazy } from '../../../shared/lazy.ts'
 import { withIdsAsText } from '../../../shared/object-id.ts'
 import { refuseUnknownOptions, shown } from '../../../shared/options.ts'
 import { InvalidPayload } from '../../../shared/standard-schema.ts'
@@ -34,19 +33,18 @@ import {
 } from '../../transaction/current-work.ts'
 import { isRolledBack } from '../../transaction/late-writes.ts'
 import { cancelByKind } from '../cancel/kind-method.ts'
+import { type AllKindOptions, KIND_OPTIONS, type LiveKindOptions } from '../define-options.ts'
 import { rememberKeyRing } from '../encryption/known-key-rings.ts'
 import { stateEncryptionOfKind } from '../encryption/stated-encryption.ts'
 import type { Tie } from '../family/cause.ts'
+import { readersOf } from '../follow/readers.ts'
 import {
-  type AllKindOptions,
   type DefinedKind,
   DIGESTS,
   type Job,
   type KeyedKind,
   KIND_NAME,
-  KIND_OPTIONS,
   kinds,
-  type LiveKindOptions,
   OUR_KEYS,
   PARENT,
   RANDOM_KEY,
@@ -55,12 +53,13 @@ import { batchingOf, handlerOfOne } from '../kind-options/batch.ts'
 import { costMs, declareLimit } from '../kind-options/limit.ts'
 import { refuseRepeatable, refuseWhenExists } from '../naming/fresh-key.ts'
 import { Naming, type NamingOptions } from '../naming/naming.ts'
-import { type LeaseSettings, START_OPTIONS, type StartOptions, WAIT_OPTIONS } from '../options.ts'
+import { type LeaseSettings, WAIT_OPTIONS } from '../options.ts'
 import { callWithStored, checkedStart, refuseInvalid } from '../payload/checked-payload.ts'
 import { encodeJob } from '../payload/encode-job.ts'
 import { jobOf } from '../payload/stored-job.ts'
 import { owner, runWanted } from '../run.ts'
-import { type Start, type Started, type StartSettings, startAlone, startIn, startJoined } from '../start/start.ts'
+import { type StartOptions, startSettings } from '../start/options.ts'
+import { type Start, type Started, startAlone, startIn, startJoined } from '../start/start.ts'
 import { startMany } from '../start/start-many.ts'
 import type { WorkerWakeups } from '../start/worker-wakeups.ts'
 import { keepingEarlyError, type LiveOp } from '../step/op.ts'
@@ -70,8 +69,6 @@ import { deliveriesOf } from '../wait/deliver.ts'
 import { signalsOf } from '../wait/kind-methods.ts'
 import { handlerCountsOf, handlersOf } from './handlers.ts'
 
-const outcomes = /* @__PURE__ */ new Lazy(() => import('../wait/outcomes.ts'))
-const following = /* @__PURE__ */ new Lazy(() => import('../follow/kind-method.ts'))
 const isChange = (started: Started): boolean => started !== 'exists'
 
 export function defineKind<Tx, Payload, Result>(
@@ -265,10 +262,7 @@ export function defineKind<Tx, Payload, Result>(
     },
     ...signalsOf(receiving),
     ...deliveriesOf(receiving),
-    outcomes: async (jobs) => await (await outcomes.get()).outcomesOf(engine, settings, naming, jobs),
-    async *follow(job, followOptions) {
-      yield* (await following.get()).followJob<Tx, Result>(engine, settings, naming, job, followOptions)
-    },
+    ...readersOf<Tx, Result>(engine, settings, naming),
     cancel: (job) => cancelByKind(engine, wake, name, settings.retentionMs, naming, job),
     run(job, runOptions = {}) {
       const run = { ...settings, ...WAIT_OPTIONS.read(`${name}.run`, runOptions), versions: [...handlers.keys()] }
@@ -320,10 +314,4 @@ function encodedFirst(
     fingerprint(isOnceError(error, 'OUTCOME_TOO_LARGE') ? null : payload)
     throw error
   }
-}
-
-function startSettings(options: StartOptions): StartSettings {
-  const { delayMs, whenExists } = START_OPTIONS.read('start', options)
-  const replaceInMs = { refuse: undefined, replace: delayMs, keepTime: null, latest: undefined }
-  return { delayMs, replaceInMs: replaceInMs[whenExists], latest: whenExists === 'latest' }
 }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { LiveKindOptions } from '../kind.ts'
+import type { LiveKindOptions } from '../define-options.ts'
 import type { LeaseSettings } from '../options.ts'
 import { type LiveOp, OpOf } from '../step/op.ts'
 

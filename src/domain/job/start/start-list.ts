@@ -10,7 +10,7 @@
 import { OnceError } from '../../../shared/errors.ts'
 import { nextTurn } from '../../../shared/fake-timer-safe-waits.ts'
 import { joinedOf, type WorkInTransaction } from '../../transaction/current-work.ts'
-import type { StartOptions } from '../options.ts'
+import type { StartOptions } from './options.ts'
 import { isClosedByOperator, type Start, type Started, storeNew } from './start.ts'
 
 export const LISTED_JOBS_MAX = 250

@@ -18,7 +18,7 @@ import { describe } from '../../../shared/options.ts'
 import { InvalidPayload } from '../../../shared/standard-schema.ts'
 import { bounded } from '../../../shared/waiting.ts'
 import { joinedOf, type WorkInTransaction } from '../../transaction/current-work.ts'
-import { START_OPTIONS, type StartOptions } from '../options.ts'
+import { START_OPTIONS, type StartOptions } from './options.ts'
 import { isClosedByOperator, type Started, startAlone } from './start.ts'
 import { type ListStarter, type StartHalves, startList } from './start-list.ts'
 

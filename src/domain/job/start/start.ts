@@ -24,6 +24,7 @@ import { joinedOf, type WorkInTransaction, workInTransaction } from '../../trans
 import type { Cause } from '../../transaction/links.ts'
 import { lineageOf, type Tie } from '../family/cause.ts'
 import type { LeaseSettings } from '../options.ts'
+import type { StartSettings } from './options.ts'
 import { refuseRestart } from './start-after-cancel.ts'
 
 /**
@@ -49,13 +50,6 @@ export interface Start<Tx> {
   readonly savepointToken?: unknown
   /** True after `storeNew` has stored the job. False if the job probably exists. */
   readonly isStored?: boolean
-}
-
-export interface StartSettings {
-  readonly delayMs: number
-  /** When a job that this one replaces is due, milliseconds; null keeps its due time; undefined = nothing is replaced. */
-  readonly replaceInMs?: number | null | undefined
-  readonly latest: boolean
 }
 
 const START = { minMs: 20, maxMs: 1_000 }

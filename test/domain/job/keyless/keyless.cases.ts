@@ -188,7 +188,8 @@ export function keylessCases(open: () => Shop): void {
     const optional = { to: 'ann', coupon: undefined }
     const mails = mailsOf(shop, {
       async handler(op: Op, payload: Mail) {
-        const { value: signal } = await op.waitFor('go', { timeoutMs: 60_000 })
+        const waited = await op.waitFor('go', { timeoutMs: 60_000 })
+        const signal = waited.timedOut ? null : waited.value
         op.emit(optional)
         return { payload, signal, step: await op.transaction('write', () => optional), none: undefined }
       },
