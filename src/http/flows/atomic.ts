@@ -18,7 +18,7 @@ import { noteRoute, type WorkInTransaction } from '../../domain/transaction/curr
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { type Exchange, type GuardAnswer, instead, type RequestBody, UNRECORDED } from '../exchange.ts'
 import { AtomicContext } from '../handler/atomic-context.ts'
-import { awaitLateWrites, reportLostCount, reportUnprotectedWrites } from '../handler/unprotected-writes.ts'
+import { awaitLateWrites, reportRolledBackWrite, reportUnprotectedWrites } from '../handler/unprotected-writes.ts'
 import type { Policy } from '../policy.ts'
 import { callerLeft } from '../reports/overload.ts'
 import { routeOf } from '../reports/route-name.ts'
@@ -32,7 +32,7 @@ import { recordedHeaders } from '../response/retention-header.ts'
 import { leaveSessionUnsaved } from '../response/session-on-replay.ts'
 import type { References } from '../routes/operation-url-references.ts'
 
-/** Ends our own work without storing anything; never seen outside. */
+/** `settle` throws it if no record is stored, so that the key stays free. The caller then gets the handler's own response. */
 const RELEASE = new Error('released')
 
 /** A look-up saves a replay two round trips and costs a first request one, so each replay pays for two look-ups. */
@@ -108,8 +108,8 @@ export class AtomicFlow<Tx, Req> {
   }
 
   /**
-   * A form with other entries gets a new key only after the first entries have a record. If they are rolled back instead,
-   * the old key is free, and a person who goes back would apply the new entries under both keys.
+   * The page for IDEMPOTENCY_KEY_REUSED offers a form's entries under a new key. While the first entries have no record, this
+   * reports "in progress" instead: if they were rolled back, a person who goes back could apply the new entries under both keys.
    */
   async #refuseUndecidedForm({ id, partition }: Attempt): Promise<void> {
     if (this.#policy.form === undefined || (await this.#engine.store.operations.lookup(id, partition)) !== undefined)
@@ -166,12 +166,13 @@ export class AtomicFlow<Tx, Req> {
       const route = { engine: this.#engine, policy: this.#policy, exchange, id }
       const handed =
         key === undefined ? new AtomicContext(context, route) : new AtomicContext(context, route, key, id, references)
-      const sign = signOf(exchange.request)
+      // If the caller signs in only after the guard, a replay must go to that caller alone.
+      const authenticatedBefore = signOf(exchange.request)
       const produced = await exchange.run(handed, this.#policy.passUnstorable)
       const sender = key === undefined ? undefined : { key, headers: exchange.headers }
       const { status } = headOf(produced)
       const fate = fateOf(status, this.#policy)
-      const late = lateCallerOf(this.#policy, exchange, sign, produced, scope)
+      const late = lateCallerOf(this.#policy, exchange, authenticatedBefore, produced, scope)
       const ending = endingOfResponse(produced, id, this.#policy, {
         sender,
         resource: handed.namedResource,
@@ -181,10 +182,12 @@ export class AtomicFlow<Tx, Req> {
       run.isRefused = status >= 400 && status < 500
       if (fate === 'commit' || fate === 'unstored') {
         reportUnprotectedWrites(this.#engine, this.#policy, name(), handed, status)
+        // The writes commit, with the response as their record or without one.
         return ending ?? new Unrecorded(RELEASE)
       }
+      // The writes roll back. A final refusal is then stored by a second transaction.
       await awaitLateWrites(status)
-      reportLostCount(this.#engine, name(), context.tx, status)
+      reportRolledBackWrite(this.#engine, name(), context.tx, status)
       if (ending === undefined) throw RELEASE
       return ending
     }

@@ -15,7 +15,7 @@ import { noteRoute, type WorkInTransaction } from '../../domain/transaction/curr
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { type Exchange, GONE, type GuardAnswer, instead, type RequestBody, UNRECORDED } from '../exchange.ts'
 import { AtomicContext } from '../handler/atomic-context.ts'
-import { awaitLateWrites, reportLostCount, reportUnprotectedWrites } from '../handler/unprotected-writes.ts'
+import { awaitLateWrites, reportRolledBackWrite, reportUnprotectedWrites } from '../handler/unprotected-writes.ts'
 import type { Policy } from '../policy.ts'
 import { callerLeft } from '../reports/overload.ts'
 import { routeOf } from '../reports/route-name.ts'
@@ -111,7 +111,7 @@ export class KeylessFlow<Tx, Req> {
         return true
       }
       await awaitLateWrites(status)
-      reportLostCount(this.#engine, name(), context.tx, status)
+      reportRolledBackWrite(this.#engine, name(), context.tx, status)
       if (fate === 'reject') refused = own
       return false
     }

@@ -89,7 +89,7 @@ function named(write: string | undefined): string {
 }
 
 /** No default is right for both a count of wrong passwords and the rows of a refused sign-up, so the application has to know. */
-export function reportLostCount<Tx>(engine: Engine<Tx>, route: string, tx: Tx, status: number): void {
+export function reportRolledBackWrite<Tx>(engine: Engine<Tx>, route: string, tx: Tx, status: number): void {
   if (!COUNTED.includes(status)) return
   if (engine.store.operations.isUsed?.(tx) !== true && workInTransaction()?.joined?.hasChanges !== true) return
   engine.reporter.report(

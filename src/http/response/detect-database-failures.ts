@@ -40,7 +40,7 @@ export function isConsequence(engine: Engine<unknown>, error: unknown, depth = 0
  * Throws the error of the store that the handler's 5xx response quotes, so that the caller gets the refusal for it. Error handlers,
  * such as the default one of Fastify, copy the message into the body, and middleware never sees the error itself.
  */
-export function throwQuotedStoreError(
+export function throwIfResponseShowsStoreError(
   exchange: Pick<Exchange<unknown, unknown>, 'produced'>,
   answer: GuardAnswer,
 ): void {
