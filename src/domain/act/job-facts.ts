@@ -7,6 +7,7 @@
 import type { Write } from '../../contracts/store/job/job-changes.ts'
 import { REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
 import type { JobView, StepView, View } from '../../contracts/store/job/job-view.ts'
+import { FINISHING } from '../../contracts/store/job/limits.ts'
 import { isCancelled } from '../stored/cancel-flag.ts'
 import { DETAIL_CHARS_MAX } from '../stored/failure-text.ts'
 
@@ -21,6 +22,11 @@ export function asDetail(text: string): string {
 /** The job of the query, unless it has expired. */
 export function liveJob({ jobs: [job] }: View): JobView | undefined {
   return job?.isExpired === false ? job : undefined
+}
+
+/** False for a route's request, also if a job finishes it, and for `once.run` and `once.transaction`. */
+export function isOfDefinedKind(job: JobView | undefined): job is JobView & { readonly kind: string } {
+  return job?.kind?.startsWith(FINISHING) === false
 }
 
 /** Also with an outcome that can still be undone. */

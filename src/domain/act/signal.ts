@@ -11,13 +11,15 @@ import type { JobView, View } from '../../contracts/store/job/job-view.ts'
 import { SIGNALS_MAX, type StoredEnd, WAIT_VERSION } from '../../contracts/store/job/signal.ts'
 import { isCancelled } from '../stored/cancel-flag.ts'
 import { signalName } from '../stored/wait-names.ts'
-import { hasOutcome, isRejecting, liveJob, stepOf } from './job-facts.ts'
+import { hasOutcome, isOfDefinedKind, isRejecting, liveJob, stepOf } from './job-facts.ts'
 import { audited, perform } from './perform.ts'
 
 export interface Signal extends StoredEnd {
   readonly id: string
   readonly kind: string
   readonly name: string
+  /** A job of another kind is answered with that kind, and not with `notFound`. */
+  readonly sharesKeys?: boolean | undefined
   /** Only answers. */
   readonly dryRun?: boolean | undefined
   /** After a time-out the answer is `ended` or `succeeded` as soon as the job's end is decided, and only before that the time-out. */
@@ -29,8 +31,9 @@ export interface Signal extends StoredEnd {
 }
 
 /**
- * Only `delivered` and `early` have stored the signal. `run`: send it to this newer run of the key. `listed` takes the place of
- * `ended` for a payment, if the job's end has listed one of its calls, whether or not a person has accounted for it since.
+ * Only `delivered` and `early` have stored the signal. `run`: send it to this newer run of the key. `kind`: send it as a signal of
+ * this kind. `listed` takes the place of `ended` for a payment, if the job's end has listed one of its calls, whether or not a person
+ * has accounted for it since.
  */
 export type Signalled =
   | 'delivered'
@@ -43,6 +46,7 @@ export type Signalled =
   | 'busy'
   | StoredEnd
   | { readonly run: string }
+  | { readonly kind: string }
 
 export function signalJob<Tx>(jobs: Changing<Tx>, signal: Signal, tx?: Tx): Promise<Signalled> {
   const { id, name, act, dryRun, isPayment, savepointToken } = signal
@@ -55,6 +59,8 @@ export function signalJob<Tx>(jobs: Changing<Tx>, signal: Signal, tx?: Tx): Prom
 function decideSignal(view: View, signal: Signal): Decision<Signalled> {
   const { id, kind, name, result, resultVersion, act } = signal
   const found = liveJob(view)
+  if (signal.sharesKeys === true && isOfDefinedKind(found) && found.kind !== kind)
+    return { answer: { kind: found.kind } }
   const job = found?.kind === kind ? found : undefined
   const answer = answerOf(job, signal, view.newestRun ?? id)
   if (job === undefined || typeof answer !== 'string' || answer === 'full') return { answer }

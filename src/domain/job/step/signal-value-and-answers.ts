@@ -30,9 +30,11 @@ import { encodeOutcome } from '../../operation/outcome.ts'
 export type SignalAnswer =
   'delivered' | 'early' | 'repeated' | 'timedOut' | 'ended' | 'other' | 'succeeded' | 'erased' | 'disputed' | 'notFound'
 
-export interface Sending extends Omit<Signal, keyof StoredEnd> {
+export interface Sending extends Omit<Signal, keyof StoredEnd | 'sharesKeys'> {
   readonly text: string
   readonly ring: KeyRing | undefined
+  /** Set if the signal also reaches a job of another kind. It throws if that kind must not get it. */
+  readonly forKind?: ((kind: string) => Pick<Sending, 'kind' | 'ring'>) | undefined
 }
 
 /** Each attempt of a job reads all its signals. */

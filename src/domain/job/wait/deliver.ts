@@ -14,7 +14,8 @@ import { joinedOf, workInTransaction } from '../../transaction/current-work.ts'
 import { absentPayer } from '../family/cause.ts'
 import type { JobReference } from '../naming/naming.ts'
 import { type SignalAnswer } from '../step/signal-value-and-answers.ts'
-import { type Receiving, signalsOf } from './kind-methods.ts'
+import { Dispatch, refundOf } from './dispatch.ts'
+import type { Receiving } from './receivers.ts'
 
 export interface Deliveries<Tx> {
   /**
@@ -54,12 +55,9 @@ const NOT_REFUNDED =
   'A person may have refunded the payment since. If the provider shows no refund, make it by hand. Then cancel its parked event'
 
 export function deliveriesOf<Tx>(receiving: Receiving<Tx>): Deliveries<Tx> {
-  const { kind, naming, refunds } = receiving
-  const names = [...(refunds?.keys() ?? [])].join(', ') || 'give once.define whenUnused: { paid: refund }'
-  const signals = signalsOf(receiving, true)
+  const { kind, naming } = receiving
   const send = async (reference: JobReference, name: string, given: unknown, into?: { readonly tx: Tx }) => {
-    const refund = refunds?.get(name)
-    if (refund === undefined) throw inOwnWords(new TypeError(`${kind}.deliver takes a name of whenUnused: ${names}`))
+    refundOf(receiving, name)
     const id = paymentIdIn({ id: given })
     if (id === undefined)
       throw inOwnWords(new TypeError(`${kind}.deliver takes the payment's id alone, a string or an integer`))
@@ -70,8 +68,9 @@ export function deliveriesOf<Tx>(receiving: Receiving<Tx>): Deliveries<Tx> {
     const wasOpen = work?.open
     // A number stays one, because a webhook that still uses `signal` would take the text for a second payment.
     const value = { id: typeof given === 'number' ? given : id }
-    const sending = into ? signals.signalIn(into.tx, job, name, value) : signals.signal(job, name, value)
-    const answer = (await sending) as Answer
+    const dispatch = new Dispatch(receiving, { method: 'deliver', job, name, value })
+    const answer = (await (into ? dispatch.into(into.tx) : dispatch.joining())) as Answer
+    const refund = refundOf(dispatch.receiver, name)
     const payer = { scope: job.scope, tie: absentPayer(identify(job.scope, job.key)) }
     if (answer === 'listed' && (await refund.handOverIfStarted(id, payer, into?.tx))) return
     const doubt = DOUBTS[answer]

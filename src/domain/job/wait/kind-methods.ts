@@ -1,24 +1,15 @@
 /**
- * `kind.signal` and `kind.signalIn`: they join their transaction, so that the commit waits for them.
+ * `kind.signal` and `kind.signalIn`.
  *
  * @module
  */
 
 import type { LibraryTransaction } from '../../../contracts/store/transaction/orm-transaction-types.ts'
-import type { KeyRing } from '../../../encryption/key-ring.ts'
-import { inOwnWords } from '../../../shared/error-name.ts'
-import { refuseUnknownOptions } from '../../../shared/options.ts'
-import type { Engine } from '../../operation/engine.ts'
-import { identify } from '../../operation/identity.ts'
-import { handleOf } from '../../operation/in-callers-transaction.ts'
-import { withSavepointToken } from '../../operation/optional-store-methods.ts'
-import { admitLateCall, joinedOf, refuseOwnClaim, workInTransaction } from '../../transaction/current-work.ts'
-import type { JobName, JobReference, Naming } from '../naming/naming.ts'
-import type { LeaseSettings } from '../options.ts'
-import type { WorkerWakeups } from '../start/worker-wakeups.ts'
+import type { JobName, JobReference } from '../naming/naming.ts'
 import type { SignalName } from '../step/op.ts'
-import { encodeSignal, isStored, type Sending, type SignalAnswer } from '../step/signal-value-and-answers.ts'
-import { send, sendJoined } from './send-signal.ts'
+import type { SignalAnswer } from '../step/signal-value-and-answers.ts'
+import { Dispatch } from './dispatch.ts'
+import { type Receiving, rememberReceiver } from './receivers.ts'
 
 export interface Signals<Tx, Reference = JobName> {
   /**
@@ -44,55 +35,10 @@ export interface Signals<Tx, Reference = JobName> {
   ): Promise<SignalAnswer>
 }
 
-/** The kind whose jobs get the signals. */
-export interface Receiving<Tx> {
-  readonly engine: Engine<Tx>
-  readonly wake: Pick<WorkerWakeups, 'notify' | 'notifySoon'>
-  readonly kind: string
-  readonly ring: KeyRing | undefined
-  readonly naming: Naming
-  readonly refunds: LeaseSettings['refunds']
-}
-
-/** @param isPayment - For ./deliver.ts. */
-export function signalsOf<Tx>(receiving: Receiving<Tx>, isPayment = false): Signals<Tx, JobReference> {
-  const { engine, wake, kind, ring, naming, refunds } = receiving
-  const afterCommit = () => wake.notify(kind)
-  const sendingOf = (reference: JobReference, name: string, value: unknown): Sending => {
-    if (!isPayment && refunds?.has(name) === true)
-      throw inOwnWords(new TypeError(`the signal "${name}" is in whenUnused, so send it with ${kind}.deliver`))
-    const job = naming.ofReference(reference)
-    refuseUnknownOptions(`${kind}.signal`, job, ['scope', 'key', 'payload', 'madeAt'])
-    const { id } = identify(job.scope, job.key)
-    refuseOwnClaim(id)
-    return { id, kind, name, ring, isPayment, text: encodeSignal(value) }
-  }
+export function signalsOf<Tx>(receiving: Receiving<Tx>): Signals<Tx, JobReference> {
+  rememberReceiver(receiving)
   return {
-    signal(job, name, value) {
-      const around = workInTransaction()
-      const own = around?.origin?.store === engine.flow.origin?.store ? around : undefined
-      const work = own?.open === true ? own : undefined
-      const change = { name: `${kind}.signal`, isMade: isStored, afterCommit }
-      const call = async (turn?: Promise<unknown>) => {
-        const sending = sendingOf(job, name, value)
-        await (turn ?? admitLateCall(own, change.name))
-        if (work !== undefined) return await sendJoined(engine, sending, work)
-        const answer = await send(engine, sending)
-        if (isStored(answer)) afterCommit()
-        return answer
-      }
-      return work === undefined ? call() : joinedOf(work).run<SignalAnswer>(call, change)
-    },
-    async signalIn(given, job, name, value) {
-      const tx = handleOf(engine, given)
-      const sending = sendingOf(job, name, value)
-      const write = (savepointToken?: unknown) => send(engine, { ...sending, savepointToken }, tx)
-      const answer = await withSavepointToken(engine.store, tx, write)
-      if (!isStored(answer)) return answer
-      const work = workInTransaction()
-      if (work?.open === true) joinedOf(work).afterCommit.push(afterCommit)
-      else wake.notifySoon(kind)
-      return answer
-    },
+    signal: (job, name, value) => new Dispatch(receiving, { method: 'signal', job, name, value }).joining(),
+    signalIn: (tx, job, name, value) => new Dispatch(receiving, { method: 'signal', job, name, value }).into(tx),
   }
 }
