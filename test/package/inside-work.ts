@@ -174,6 +174,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'kind.startIn': joins((tx) => kind.startIn(tx, fresh())),
     'kind.startMany': joins(() => kind.startMany([fresh()])),
     'kind.outcomes': refused(`${kind.name}.outcomes`, () => kind.outcomes([])),
+    'kind.status': refused(`${kind.name}.status`, () => kind.status(fresh())),
     'kind.follow': refused(`${kind.name}.follow`, () => Array.fromAsync(kind.follow(fresh()))),
     'kind.cancel': joins(() => kind.cancel(fresh())),
     'kind.signal': joins(() => kind.signal(fresh(), 'paid', 1)),

@@ -74,12 +74,16 @@ export class Feeds {
 
   #open(row: OutputRow, id: string): OutputRow {
     const { result } = row
-    if (result === null) return row
     const ring = (isEncrypted(result) && this.#others().find((known) => hasKeyOf(result, known))) || this.#ring
-    if (ring !== undefined) return decryptedOutput(row, id, ring)
-    if (isEncrypted(result)) throw keyMissing(result)
-    return row
+    return openedRow(row, id, ring)
   }
+}
+
+/** @throws {OnceError} SECRET_MISSING, RESULT_UNAVAILABLE. */
+export function openedRow(row: OutputRow, id: string, ring: KeyRing | undefined): OutputRow {
+  if (ring !== undefined) return decryptedOutput(row, id, ring)
+  if (isEncrypted(row.result)) throw keyMissing(row.result)
+  return row
 }
 
 function* inLists(entries: Iterable<Entry>): Generator<Entry[], void> {

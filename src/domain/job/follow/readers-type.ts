@@ -1,8 +1,22 @@
 import type { JobReference } from '../naming/naming.ts'
 import type { JobOutcome } from '../step/child-options.ts'
 import type { FollowEvent, FollowOptions } from './events.ts'
+import type { JobStatus } from './status-type.ts'
 
 export interface Readers<Result> {
+  /**
+   * The job's state, why it waits, its failed attempts, its latest output, the counts of its children, and its outcome. The answer is
+   * plain JSON without error texts, for a page that polls. A key without a job, or past its retention, has the state `notFound`.
+   *
+   * @remarks
+   * It does not check who may see the job. It follows a redrive, and reads the newest run of `whenExists: 'latest'`.
+   *
+   * A provider's refusal that has rejected the job appears as `{ code: 'REFUSED' }`, and counts as read, so a bulk redrive leaves the job
+   * out. The counts of 1,000 children or more may be old: by 50 ms for each thousand.
+   *
+   * @throws {OnceError} NESTED_OPERATION in a transaction; STORE_UNAVAILABLE; SECRET_MISSING.
+   */
+  status(job: JobReference): Promise<JobStatus<Result>>
   /**
    * The outcomes of these jobs in their order, or undefined while one is unfinished. It does not wait: give it to `op.waitUntil`.
    *

@@ -7,11 +7,13 @@ import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/m
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
 import { Shop } from '../cancel/cancel.cases.ts'
 import { sharedScopeCases } from './shared-scope.cases.ts'
+import { statusCases } from './status.cases.ts'
 
 const shopOn = (store: unknown, isEncrypted = false) => new Shop(store as Store<unknown>, isEncrypted)
 
 function allCases(open: () => Shop): void {
   sharedScopeCases(open)
+  statusCases(open)
 }
 
 describe.for([false, true])('postgres (guarded and encrypted: %s)', (isGuarded) => {

@@ -2,11 +2,13 @@ import { describe, expect, test } from 'vitest'
 import { memory } from '../../../../tools/memory/store/index.ts'
 import { Shop } from '../cancel/cancel.cases.ts'
 import { pairOf, sharedScopeCases } from './shared-scope.cases.ts'
+import { statusCases } from './status.cases.ts'
 
 const open = () => new Shop(memory())
 
 describe('memory', () => {
   sharedScopeCases(open)
+  statusCases(open)
 })
 
 test('a signal for a job whose kind is not defined here is refused, and stores nothing', async () => {

@@ -1,0 +1,29 @@
+/**
+ * Job wait: why an unfinished job without a lease does not run, in the words of `kind.status`.
+ *
+ * @module
+ */
+
+import type { JobRecord } from '../../../contracts/store/job/job-store.ts'
+import type { Engine } from '../../operation/engine.ts'
+import { type Obstacles, obstaclesIn, whyWaiting } from '../../standstill/why-waiting.ts'
+import type { JobWait } from './status-type.ts'
+
+/** The obstacles are the same for all jobs, so concurrent calls share one read. */
+const reading = /* @__PURE__ */ new WeakMap<object, Promise<Obstacles>>()
+
+export async function waitOf<Tx>({ store }: Engine<Tx>, job: JobRecord): Promise<JobWait> {
+  const { wait, behind } = job
+  const dueInMs = Math.ceil(job.dueInMs ?? 0)
+  if (dueInMs > 0 && wait?.for === 'signal') return { cause: 'signal', name: wait.name, dueInMs }
+  if (dueInMs > 0 && wait !== undefined) return wait.looks ? { cause: 'condition' } : { cause: 'sleep', dueInMs }
+  const older = behind ? await store.jobs.find(behind) : undefined
+  // A worker delays a run that it has found behind an older one.
+  if (dueInMs > 0 && older !== undefined) return { cause: 'older-run' }
+  if (dueInMs > 0) return { cause: job.fence > 0n ? 'retry' : 'delay', dueInMs }
+  const obstacles = reading.getOrInsertComputed(store, () => obstaclesIn(store).finally(() => reading.delete(store)))
+  const isBehind = typeof older?.leaseLeftMs === 'number'
+  const { cause } = whyWaiting(await obstacles, { ...job, kind: job.kind ?? '', overdueMs: 0, isBehind })
+  if (cause === 'worker' || cause === 'timed') return { cause: 'worker' }
+  return { cause: cause === 'paused' || cause === 'older-run' ? cause : 'limit' }
+}
