@@ -21,6 +21,9 @@ const FORMAT = 1
 /** A row ends with the value that exceeds this length. A follower that resumes reads one row again. */
 export const ROW_LENGTH_MAX = 32_768
 
+/** Each row repeats so much of the last value. */
+export const LATEST_LENGTH_MAX = 500
+
 /** A step and its next values, or without values the reset of that step. Null stands for the handler. */
 export type Group = readonly [step: string | null, ...values: unknown[]]
 

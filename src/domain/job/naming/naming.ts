@@ -39,10 +39,10 @@ export interface NamingOptions<Payload> {
    * In place of `scope`, for a kind that moves from `start` to `add`: the scope that `start` got, or a function that returns it.
    *
    * @remarks
-   * Kinds with the same `exactScope` share their keys, so `cancel`, `signal` and `deliver` of either kind reach the job. A signal follows
-   * the `encryption` and `whenUnused` of the job's own kind, and throws if the same `once` has not defined that kind. Limits and pauses
-   * apply to each kind by itself. With a function, name a job by `{ scope, key }`. A schedule, a listener and `accept` name their jobs
-   * themselves, and ignore `key`, `scope` and `exactScope`.
+   * Kinds with the same `exactScope` share their keys, so `cancel`, `status` and the signals of either kind reach the job. A signal
+   * follows the `encryption` and `whenUnused` of the job's own kind, and throws if the same `once` has not defined that kind. Limits and
+   * pauses apply to each kind by itself. With a function, name a job by `{ scope, key }`. A schedule, a listener and `accept` name their
+   * jobs themselves, and ignore `key`, `scope` and `exactScope`.
    */
   readonly exactScope?: ScopeInput | ((payload: Payload) => ScopeInput) | undefined
 }

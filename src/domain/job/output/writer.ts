@@ -12,15 +12,20 @@ import { hash } from '../../../shared/crypto.ts'
 import type { EffectPort } from '../../effect/step-writes.ts'
 import type { HeldLease } from '../../lease/lease.ts'
 import type { StepOutput, StepTry } from '../../lease/step-output.ts'
-import { contentOf, entryCount, firstIdOf, isOutput, lastIdOf, type OutputTotals } from '../../stored/output-rows.ts'
+import {
+  contentOf,
+  entryCount,
+  firstIdOf,
+  isOutput,
+  LATEST_LENGTH_MAX,
+  lastIdOf,
+  type OutputTotals,
+} from '../../stored/output-rows.ts'
 import { LogWriter } from './log-writer.ts'
 import { isWorthMerging, mergeRows } from './merge.ts'
 
 /** Of one job, with the values that it has taken back. */
 const OUTPUT_BYTES_MAX = 16_777_216
-
-/** Each row repeats so much of the last value, for operators. */
-const LATEST_LENGTH_MAX = 500
 
 const NO_VALUES: OutputTotals['handler'] = [0, '']
 
