@@ -1,6 +1,6 @@
 /**
- * Signal queue: a process sends its signals to one job one after another. Each writes the job's document, and MongoDB aborts all
- * concurrent writers but one, so a burst would spend its tries on itself.
+ * Signal queue: a process sends its signals to one job one after another, where concurrent ones would spend their tries on each other.
+ * MongoDB aborts all writers of the job's document but one, and on any store only one message gets the next number.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { SignalQueue } from '../../../../../src/adapters/stores/mongodb/job/signal-queue.ts'
+import { SignalQueue } from '../../../src/domain/act/signal-queue.ts'
 
 /** Sends one signal for each id. `started` has the function that ends each attempt, in the order of their starts. */
 function sending(ids: readonly string[]) {
