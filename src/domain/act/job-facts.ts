@@ -5,9 +5,10 @@
  */
 
 import type { Write } from '../../contracts/store/job/job-changes.ts'
-import { REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
+import { ENCRYPTED, REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
 import type { JobView, StepView, View } from '../../contracts/store/job/job-view.ts'
 import { FINISHING } from '../../contracts/store/job/limits.ts'
+import { WAIT_VERSION } from '../../contracts/store/job/signal.ts'
 import { isCancelled } from '../stored/cancel-flag.ts'
 import { DETAIL_CHARS_MAX } from '../stored/failure-text.ts'
 
@@ -36,6 +37,12 @@ export function hasOutcome({ state }: JobView): boolean {
 
 export function stepOf(job: JobView | undefined, name: string): StepView | undefined {
   return job?.steps.find((step) => step.name === name)
+}
+
+/** Whether this step is stored as the deadline or the time-out of a wait. */
+export function hasWait(job: JobView | undefined, name: string): boolean {
+  const version = stepOf(job, name)?.resultVersion
+  return version === WAIT_VERSION || version === WAIT_VERSION + ENCRYPTED
 }
 
 /** It is to be compensated, so it can neither succeed nor be replaced. The query must name `REJECTION_STEP`. */

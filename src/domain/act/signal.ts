@@ -6,12 +6,12 @@
 
 import type { VersionedAct } from '../../contracts/store/admin-act.ts'
 import { type Changing, type Decision, type Write } from '../../contracts/store/job/job-changes.ts'
-import { ENCRYPTED, REJECTION_POSITION, REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
+import { REJECTION_POSITION, REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
 import type { JobView, View } from '../../contracts/store/job/job-view.ts'
-import { SIGNALS_MAX, type StoredEnd, WAIT_VERSION } from '../../contracts/store/job/signal.ts'
+import { SIGNALS_MAX, type StoredEnd } from '../../contracts/store/job/signal.ts'
 import { isCancelled } from '../stored/cancel-flag.ts'
-import { signalName } from '../stored/wait-names.ts'
-import { hasOutcome, isOfDefinedKind, isRejecting, liveJob, stepOf } from './job-facts.ts'
+import { messageName, signalName } from '../stored/wait-names.ts'
+import { hasOutcome, hasWait, isOfDefinedKind, isRejecting, liveJob, stepOf } from './job-facts.ts'
 import { audited, perform } from './perform.ts'
 
 export interface Signal extends StoredEnd {
@@ -33,7 +33,7 @@ export interface Signal extends StoredEnd {
 /**
  * Only `delivered` and `early` have stored the signal. `run`: send it to this newer run of the key. `kind`: send it as a signal of
  * this kind. `listed` takes the place of `ended` for a payment, if the job's end has listed one of its calls, whether or not a person
- * has accounted for it since.
+ * has accounted for it since. `mixed`: the job takes messages under the name of this signal, or the reverse.
  */
 export type Signalled =
   | 'delivered'
@@ -43,20 +43,36 @@ export type Signalled =
   | 'succeeded'
   | 'notFound'
   | 'full'
+  | 'mixed'
   | 'busy'
   | StoredEnd
   | { readonly run: string }
   | { readonly kind: string }
 
 export function signalJob<Tx>(jobs: Changing<Tx>, signal: Signal, tx?: Tx): Promise<Signalled> {
-  const { id, name, act, dryRun, isPayment, savepointToken } = signal
-  const steps = [name, signalName(name), REJECTION_STEP]
-  const asked = { steps, withNewestRun: true, withListed: isPayment, ignoresOwner: true }
-  const query = { doing: 'sending a signal', id, ...asked, signalsMax: SIGNALS_MAX, savepointToken }
-  return perform(jobs, query, (view) => decideSignal(view, signal), { ifVersion: act?.ifVersion, dryRun, tx })
+  const firstMessage = messageName(signal.name, 1)
+  const decide = (view: View): Decision<Signalled> => {
+    const decision = decideSignal(view, signal)
+    return decision.answer === 'early' && hasWait(liveJob(view), firstMessage) ? { answer: 'mixed' } : decision
+  }
+  return performSignal(jobs, signal, [firstMessage], decide, tx)
 }
 
-function decideSignal(view: View, signal: Signal): Decision<Signalled> {
+/** @param more - The steps that `decide` reads besides those of `decideSignal`. */
+export function performSignal<Answer, Tx>(
+  jobs: Changing<Tx>,
+  { id, name, act, dryRun, isPayment, savepointToken }: Signal,
+  more: readonly string[],
+  decide: (view: View) => Decision<Answer>,
+  tx?: Tx,
+): Promise<Answer | 'busy'> {
+  const steps = [name, signalName(name), REJECTION_STEP, ...more]
+  const asked = { steps, withNewestRun: true, withListed: isPayment, ignoresOwner: true }
+  const query = { doing: 'sending a signal', id, ...asked, signalsMax: SIGNALS_MAX, savepointToken }
+  return perform(jobs, query, decide, { ifVersion: act?.ifVersion, dryRun, tx })
+}
+
+export function decideSignal(view: View, signal: Signal): Decision<Signalled> {
   const { id, kind, name, result, resultVersion, act } = signal
   const found = liveJob(view)
   if (signal.sharesKeys === true && isOfDefinedKind(found) && found.kind !== kind)
@@ -81,8 +97,7 @@ function decideSignal(view: View, signal: Signal): Decision<Signalled> {
 
 function answerOf(job: JobView | undefined, { id, name, isPayment }: Signal, newestRun: string): Signalled {
   const end = stepOf(job, signalName(name))
-  const hasTimedOut = end?.resultVersion === WAIT_VERSION || end?.resultVersion === WAIT_VERSION + ENCRYPTED
-  if (isPayment === true && hasTimedOut && job !== undefined) {
+  if (isPayment === true && hasWait(job, signalName(name)) && job !== undefined) {
     if (job.state === 'succeeded') return 'succeeded'
     if (job.state === 'rejected' || isRejecting(job)) return 'ended'
   }

@@ -15,6 +15,16 @@ export function signalName(name: string): string {
   return endName({ name, for: 'signal' })
 }
 
+/** The name of the signal that holds a message. The first one has the number 1. */
+export function messageName(name: string, number: number): string {
+  return `${name}::message-${number}`
+}
+
+/** The name that the sender of this signal or message has given. */
+export function givenName(name: string): string {
+  return name.replace(/::message-\d+$/, '')
+}
+
 /** `waitsFor` of a release. A third part marks the wait of `op.waitUntil`. */
 export function storedWait(wait: Wait): string {
   return wait.looks === true ? `${endName(wait)}#looks` : endName(wait)

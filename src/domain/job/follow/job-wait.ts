@@ -7,6 +7,7 @@
 import type { JobRecord } from '../../../contracts/store/job/job-store.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { type Obstacles, obstaclesIn, whyWaiting } from '../../standstill/why-waiting.ts'
+import { givenName } from '../../stored/wait-names.ts'
 import type { JobWait } from './status-type.ts'
 
 /** The obstacles are the same for all jobs, so concurrent calls share one read. */
@@ -15,7 +16,7 @@ const reading = /* @__PURE__ */ new WeakMap<object, Promise<Obstacles>>()
 export async function waitOf<Tx>({ store }: Engine<Tx>, job: JobRecord): Promise<JobWait> {
   const { wait, behind } = job
   const dueInMs = Math.ceil(job.dueInMs ?? 0)
-  if (dueInMs > 0 && wait?.for === 'signal') return { cause: 'signal', name: wait.name, dueInMs }
+  if (dueInMs > 0 && wait?.for === 'signal') return { cause: 'signal', name: givenName(wait.name), dueInMs }
   if (dueInMs > 0 && wait !== undefined) return wait.looks ? { cause: 'condition' } : { cause: 'sleep', dueInMs }
   const older = behind ? await store.jobs.find(behind) : undefined
   // A worker delays a run that it has found behind an older one.

@@ -22,7 +22,7 @@ export interface JobWait {
    * - `limit`, `paused`: a limit, a provider's `Retry-After` or a pause holds it back.
    * - `older-run`: an older run of its key has not ended.
    * - `delay`, `retry`: its start is delayed, or it is in backoff.
-   * - `signal`, `sleep`, `condition`: it is in `op.waitFor`, a sleep, or `op.waitUntil`.
+   * - `signal`, `sleep`, `condition`: it is in `op.waitFor` or `op.receive`, a sleep, or `op.waitUntil`.
    */
   readonly cause: 'worker' | 'limit' | 'paused' | 'older-run' | 'delay' | 'retry' | 'signal' | 'sleep' | 'condition'
   /** With `signal`: its name. */

@@ -12,7 +12,7 @@ export const STEP_NAME_MAX = 100
 const NAME = /^[\w.:/-]+$/
 
 /** @throws {TypeError} */
-export function checkName(name: string, what: string): void {
-  if (typeof name === 'string' && name.length <= STEP_NAME_MAX && NAME.test(name)) return
-  throw inOwnWords(new TypeError(`${what} takes 1 to ${STEP_NAME_MAX} letters, digits and . : / _ -`))
+export function checkName(name: string, what: string, lengthMax: number = STEP_NAME_MAX): void {
+  if (typeof name === 'string' && name.length <= lengthMax && NAME.test(name)) return
+  throw inOwnWords(new TypeError(`${what} takes 1 to ${lengthMax} letters, digits and . : / _ -`))
 }

@@ -182,7 +182,7 @@ export function afterItsEnd(): OnceError {
 /** A replay could not repeat which of them ended first. */
 export class BesideWait extends TypeError {
   constructor() {
-    super('op.waitFor, op.waitUntil and op.sleep cannot run beside another step; await each in turn')
+    super('op.waitFor, op.receive, op.waitUntil and op.sleep cannot run beside another step; await each in turn')
     inOwnWords(this)
   }
 }

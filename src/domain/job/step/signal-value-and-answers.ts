@@ -30,8 +30,22 @@ import { encodeOutcome } from '../../operation/outcome.ts'
 export type SignalAnswer =
   'delivered' | 'early' | 'repeated' | 'timedOut' | 'ended' | 'other' | 'succeeded' | 'erased' | 'disputed' | 'notFound'
 
+/**
+ * - `delivered`, `early`: the job has the message. If it ends without taking it, the message is listed for a person.
+ * - `repeated`: it already had this message.
+ *
+ * With the other answers nothing was stored:
+ * - `other`: the job has another value under this id.
+ * - `ended`, `succeeded`: a cancel, a rejection or the job's success came first.
+ * - `erased`: the job has ended, and its messages can no longer be compared.
+ * - `notFound`: the job is not started yet, or is past its retention.
+ */
+export type SendAnswer = Exclude<SignalAnswer, 'timedOut' | 'disputed'>
+
 export interface Sending extends Omit<Signal, keyof StoredEnd | 'sharesKeys'> {
   readonly text: string
+  /** Set for a message. `text` has it too. */
+  readonly messageId?: string | undefined
   readonly ring: KeyRing | undefined
   /** Set if the signal also reaches a job of another kind. It throws if that kind must not get it. */
   readonly forKind?: ((kind: string) => Pick<Sending, 'kind' | 'ring'>) | undefined
@@ -46,14 +60,21 @@ const SUBJECT = {
   takesObjectId: true,
 }
 
-/** Never null, which stands for an erased value. @throws {OnceError} OUTCOME_NOT_REPRESENTABLE, OUTCOME_TOO_LARGE. */
-export function encodeSignal(value: unknown, isOfOperator?: true): string {
-  encodeOutcome(value, BYTES_MAX, SUBJECT)
-  return JSON.stringify({ value, isOfOperator })
+/** The id of a message is a part of its text, so that it is encrypted and erased with the value. */
+interface SignalContent {
+  readonly value?: unknown
+  readonly isOfOperator?: true | undefined
+  readonly messageId?: string | undefined
 }
 
-export function decodeSignal(text: string): { readonly value?: unknown; readonly isOfOperator?: true } {
-  return JSON.parse(text) as object
+/** Never null, which stands for an erased value. @throws {OnceError} OUTCOME_NOT_REPRESENTABLE, OUTCOME_TOO_LARGE. */
+export function encodeSignal(value: unknown, isOfOperator?: true, messageId?: string): string {
+  encodeOutcome(value, BYTES_MAX, SUBJECT)
+  return JSON.stringify({ value, isOfOperator, messageId } satisfies SignalContent)
+}
+
+export function decodeSignal(text: string): SignalContent {
+  return JSON.parse(text) as SignalContent
 }
 
 /** False for a time-out. Needs no key. */

@@ -7,6 +7,7 @@
 import type { Wait } from '../../../contracts/store/job/signal.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { type DateLike, type Duration, epochMsOf, millisecondsOf } from '../../../shared/time-values.ts'
+import { givenName } from '../../stored/wait-names.ts'
 import type { Looking } from './looks.ts'
 
 /** 366 days. The same bound in the past refuses a date that was made from seconds, which would end the wait at once. */
@@ -29,6 +30,7 @@ export function msOf(wait: Wait, length: WaitLength, nowMs: number): number {
   if (typeof ms === 'number' && Math.abs(ms) <= WAIT_MS_MAX) return Math.max(0, Math.ceil(ms))
   const ofSleep = 'until' in length ? 'op.sleepUntil needs a Date' : 'op.sleep needs milliseconds'
   const ofTime = wait.looks === true ? 'op.waitUntil needs timeoutMs' : ofSleep
-  const needs = wait.for === 'signal' ? 'op.waitFor needs timeoutMs, or a Date as until' : ofTime
+  const method = givenName(wait.name) === wait.name ? 'op.waitFor' : 'op.receive'
+  const needs = wait.for === 'signal' ? `${method} needs timeoutMs, or a Date as until` : ofTime
   throw inOwnWords(new TypeError(`${needs}, within 366 days before or after now`))
 }

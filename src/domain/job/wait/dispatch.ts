@@ -1,5 +1,5 @@
 /**
- * Dispatch: one call that sends a signal. It joins its transaction, so that the commit waits for it, and then wakes the job's workers.
+ * Dispatch: one call that sends a signal or a message. It joins its transaction, so that the commit waits for it, and then wakes the job's workers.
  *
  * @module
  */
@@ -14,15 +14,17 @@ import { admitLateCall, joinedOf, refuseOwnClaim, workInTransaction } from '../.
 import type { JobReference } from '../naming/naming.ts'
 import type { Refunds } from '../options.ts'
 import { encodeSignal, isStored, type Sending, type SignalAnswer } from '../step/signal-value-and-answers.ts'
+import { messageIdOf, type SendOptions } from './message-id.ts'
 import { type Receiver, type Receiving, receiverOf } from './receivers.ts'
 import { send, sendJoined } from './send-signal.ts'
 
 /** The arguments of the call, unchecked. */
 interface Call {
-  readonly method: 'signal' | 'deliver'
+  readonly method: 'signal' | 'deliver' | 'send'
   readonly job: JobReference
   readonly name: string
   readonly value: unknown
+  readonly options?: SendOptions | undefined
 }
 
 export class Dispatch<Tx> {
@@ -48,7 +50,7 @@ export class Dispatch<Tx> {
     const work = own?.open === true ? own : undefined
     const change = { name: this.#where, isMade: isStored, afterCommit: this.#wake }
     const call = async (turn?: Promise<unknown>) => {
-      const sending = this.#sending()
+      const sending = this.#sending(work !== undefined)
       await (turn ?? admitLateCall(own, change.name))
       if (work !== undefined) return await sendJoined(engine, sending, work)
       const answer = await send(engine, sending)
@@ -61,7 +63,7 @@ export class Dispatch<Tx> {
   async into(given: Tx | LibraryTransaction): Promise<SignalAnswer> {
     const { engine, wake } = this.#through
     const tx = handleOf(engine, given)
-    const sending = this.#sending()
+    const sending = this.#sending(workInTransaction()?.open === true)
     const write = (savepointToken?: unknown) => send(engine, { ...sending, savepointToken }, tx)
     const answer = await withSavepointToken(engine.store, tx, write)
     if (!isStored(answer)) return answer
@@ -73,16 +75,18 @@ export class Dispatch<Tx> {
 
   readonly #wake = (): void => this.#through.wake.notify(this.receiver.kind)
 
-  #sending(): Sending {
+  #sending(isGuarded: boolean): Sending {
     const { naming } = this.#through
-    const { method, name, value } = this.#call
+    const { method, name, value, options = {} } = this.#call
     const own = this.#address(this.#through)
     const job = naming.ofReference(this.#call.job)
     refuseUnknownOptions(this.#where, job, ['scope', 'key', 'payload', 'madeAt'])
     const { id } = identify(job.scope, job.key)
     refuseOwnClaim(id)
     const forKind = naming.options.exactScope === undefined ? undefined : (kind: string) => this.#forKind(kind)
-    return { ...own, id, name, forKind, isPayment: method === 'deliver', text: encodeSignal(value) }
+    const messageId = method === 'send' ? messageIdOf(this.#where, options, isGuarded) : undefined
+    const text = encodeSignal(value, undefined, messageId)
+    return { ...own, id, name, forKind, messageId, text, isPayment: method === 'deliver' }
   }
 
   /** A guess at the other kind's encryption could store a signal that its job can never read. */

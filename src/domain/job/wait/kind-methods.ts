@@ -1,5 +1,5 @@
 /**
- * `kind.signal` and `kind.signalIn`.
+ * `kind.signal` and `kind.send`, also for a transaction of the application.
  *
  * @module
  */
@@ -7,8 +7,9 @@
 import type { LibraryTransaction } from '../../../contracts/store/transaction/orm-transaction-types.ts'
 import type { JobName, JobReference } from '../naming/naming.ts'
 import type { SignalName } from '../step/op.ts'
-import type { SignalAnswer } from '../step/signal-value-and-answers.ts'
+import type { SendAnswer, SignalAnswer } from '../step/signal-value-and-answers.ts'
 import { Dispatch } from './dispatch.ts'
+import type { SendOptions } from './message-id.ts'
 import { type Receiving, rememberReceiver } from './receivers.ts'
 
 export interface Signals<Tx, Reference = JobName> {
@@ -33,6 +34,25 @@ export interface Signals<Tx, Reference = JobName> {
     name: SignalName<T>,
     value: NoInfer<T>,
   ): Promise<SignalAnswer>
+  /**
+   * Adds `value`, up to 64 KiB of JSON, to the job's messages of this name. Each `op.receive` takes the next one, in the order of their
+   * commits. Inside a guarded transaction it commits or rolls back with that transaction, and locks the job as `signal` does.
+   *
+   * @remarks
+   * A job accepts at most 1,000 messages and signals together. Each call reads the earlier messages of the name, to compare their ids.
+   *
+   * @throws {TypeError} A handler calls it without `id` outside `op.transaction`; the job has waited for a signal of this name.
+   * @throws {OnceError} As `signal`. After COMMIT_UNRESOLVED only a call with `id` can be repeated safely.
+   */
+  send<T = unknown>(job: Reference, name: SignalName<T>, value: NoInfer<T>, options?: SendOptions): Promise<SendAnswer>
+  /** The same inside a transaction that you pass. @throws {OnceError} NOT_A_TRANSACTION. */
+  sendIn<T = unknown>(
+    tx: Tx | LibraryTransaction,
+    job: Reference,
+    name: SignalName<T>,
+    value: NoInfer<T>,
+    options?: SendOptions,
+  ): Promise<SendAnswer>
 }
 
 export function signalsOf<Tx>(receiving: Receiving<Tx>): Signals<Tx, JobReference> {
@@ -40,5 +60,9 @@ export function signalsOf<Tx>(receiving: Receiving<Tx>): Signals<Tx, JobReferenc
   return {
     signal: (job, name, value) => new Dispatch(receiving, { method: 'signal', job, name, value }).joining(),
     signalIn: (tx, job, name, value) => new Dispatch(receiving, { method: 'signal', job, name, value }).into(tx),
+    send: (job, name, value, options) =>
+      new Dispatch(receiving, { method: 'send', job, name, value, options }).joining() as Promise<SendAnswer>,
+    sendIn: (tx, job, name, value, options) =>
+      new Dispatch(receiving, { method: 'send', job, name, value, options }).into(tx) as Promise<SendAnswer>,
   }
 }
