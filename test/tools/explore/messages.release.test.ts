@@ -1,11 +1,10 @@
+import type pg from 'pg'
 import { expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type LiveOp, rejected } from '../../../src/index.ts'
 import { explore } from '../../../tools/explore/explore.ts'
 
-type Tx = { query(text: string): Promise<unknown> }
-
-async function reviewing(op: LiveOp<Tx>) {
+async function reviewing(op: LiveOp<pg.PoolClient>) {
   for (;;) {
     const verdict = await op.receive('verdict', { timeoutMs: { days: 14 }, mayStay: true })
     if (verdict.timedOut) return rejected({ code: 'KYC' })
@@ -15,7 +14,7 @@ async function reviewing(op: LiveOp<Tx>) {
 }
 
 function exploreReview(hasIds: boolean) {
-  const open = (pool: Parameters<typeof postgres>[0]) => {
+  const open = (pool: pg.Pool) => {
     const once = createOnce({ store: postgres(pool) })
     return { once, review: once.define('review', { key: (id: string) => id, handler: reviewing }) }
   }

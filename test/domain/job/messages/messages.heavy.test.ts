@@ -1,4 +1,3 @@
-import { PGlite } from '@electric-sql/pglite'
 import pg from 'pg'
 import postgresDriver from 'postgres'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
@@ -103,9 +102,9 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
 })
 
 test('PGlite takes messages, and reads the status', async () => {
-  const database = new PGlite()
-  onTestFinished(() => database.close())
-  const shop = shopOn(pglite(database))
+  const pool = pglite()
+  onTestFinished(() => pool.end())
+  const shop = shopOn(postgres(pool))
   await shop.once.migrate()
   await converse(shop)
 })
