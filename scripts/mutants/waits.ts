@@ -23,11 +23,6 @@ export const waitMutants: readonly Mutant[] = [
       MESSAGES,
       'a repeat of an id',
     ],
-    'late-payment-is-kept': [
-      "return 'timedOut'",
-      "return 'repeated'",
-      'test/domain/books-balance.heavy.test.ts',
-      'in memory',
-    ],
+    'late-payment-is-kept': [": 'timedOut'", ": 'repeated'", 'test/domain/books-balance.heavy.test.ts', 'in memory'],
   }),
 ]

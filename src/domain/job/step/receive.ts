@@ -6,18 +6,10 @@
 
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { messageName } from '../../stored/wait-names.ts'
-import { checkName, STEP_NAME_MAX } from '../naming/step-name.ts'
+import { checkMessageName } from '../naming/step-name.ts'
 import type { Waited } from './op.ts'
 import type { WaitLength } from './wait-length.ts'
 import { type WaitingRun, waitStep } from './waits.ts'
-
-/** Leaves room for the number. */
-const NAME_MAX = STEP_NAME_MAX - 20
-
-/** @throws {TypeError} */
-export function checkMessageName(name: string): void {
-  checkName(name, "a message's name", NAME_MAX)
-}
 
 export async function receiveStep<T>(run: WaitingRun, name: string, length: WaitLength): Promise<Waited<T>> {
   try {

@@ -135,7 +135,7 @@ export function statusCases(open: () => Shop): void {
   test("the status hides a provider's refusal, and follows the redrive", async () => {
     const shop = open()
     const refusals = [new EffectRefused('mail', { status: 400, codes: ['account_closed'] })]
-    const kind = shop.define(() => (refusals.length > 0 ? Promise.reject(refusals.pop() as Error) : 'sent'))
+    const kind = shop.define(() => (refusals.length > 0 ? Promise.reject(refusals.pop()) : 'sent'))
     await kind.start(shop.job)
     await workOn(shop, kind)
     expect(await kind.status(shop.name)).toStrictEqual({ ...PLAIN, state: 'rejected', rejection: { code: 'REFUSED' } })
@@ -148,8 +148,8 @@ export function statusCases(open: () => Shop): void {
   test('the status is that of the newest run of latest', async () => {
     const [shop, gate] = [open(), new Gate()]
     const kind = shop.once.define(`sync-${shop.name.key}`, {
-      key: (_: number) => 'a',
-      handler: (op: Op, number) => call('ping')(op).then(() => gate.pass().then(() => number)),
+      key: () => 'a',
+      handler: (op: Op, number: number) => call('ping')(op).then(() => gate.pass().then(() => number)),
     })
     await kind.add(1, { whenExists: 'latest' })
     const working = workOn(shop, kind)
