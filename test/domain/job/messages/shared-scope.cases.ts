@@ -9,7 +9,7 @@ import { DAY_MS, event } from '../wait/wait.cases.ts'
 
 export type Kind = KeyedKind<unknown, string, unknown>
 
-export const OWN_KEYS = { encryption: { current: 'own', keys: { own: keyOf(7) }, refusePlain: true } }
+export const OWN_KEYS: object = { encryption: { current: 'own', keys: { own: keyOf(7) }, refusePlain: true } }
 
 const handler = async (op: LiveOp<unknown>) => await op.waitFor('paid', { timeoutMs: DAY_MS })
 

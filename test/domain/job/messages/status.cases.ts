@@ -134,8 +134,9 @@ export function statusCases(open: () => Shop): void {
 
   test("the status hides a provider's refusal, and follows the redrive", async () => {
     const shop = open()
-    const refusals = [new EffectRefused('mail', { status: 400, codes: ['account_closed'] })]
-    const kind = shop.define(() => (refusals.length > 0 ? Promise.reject(refusals.pop()) : 'sent'))
+    const refusal = new EffectRefused('mail', { status: 400, codes: ['account_closed'] })
+    let runs = 0
+    const kind = shop.define(() => (runs++ === 0 ? Promise.reject(refusal) : 'sent'))
     await kind.start(shop.job)
     await workOn(shop, kind)
     expect(await kind.status(shop.name)).toStrictEqual({ ...PLAIN, state: 'rejected', rejection: { code: 'REFUSED' } })
