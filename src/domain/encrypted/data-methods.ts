@@ -9,7 +9,7 @@ import type { Store } from '../../contracts/store/store.ts'
 
 export const DATA_METHODS = {
   operations: ['openGuarded', 'lookup', 'lookupIn', 'succeedIn', 'addIn', 'statement'],
-  jobs: ['openGuarded', 'openBatch', 'complete', 'release', 'find'],
+  jobs: ['openGuarded', 'openBatch', 'complete', 'release', 'find', 'change'],
   outbox: ['read', 'settleAndRead', 'due', 'park', 'quarantine'],
   inbox: [
     'openGuarded',

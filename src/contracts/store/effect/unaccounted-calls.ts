@@ -15,6 +15,7 @@
  * - `cancelled`, `replaced`, `resolved`: the operation was ended from outside, and no work compensated the call.
  * - `declined`, `refused`: the same after the handler did not catch a provider's answer to another call.
  * - `rejected`: the handler itself returned `rejected()` or a 4xx, and nothing returned the money of the call.
+ * - `exhausted`: the job has given up under `whenExhausted: 'reject'`, and nothing returned the money of the call.
  * - `sibling`: the call or transaction ended after the handler had given up on it, as in `Promise.all`.
  * - `changed`: the code had another request for the call when it compensated it or searched for it. Check the result.
  * - `partial`: by their `facts`, the refunds add up to less than the payment.
@@ -30,6 +31,7 @@ export type LeftCause =
   | 'declined'
   | 'refused'
   | 'rejected'
+  | 'exhausted'
   | 'sibling'
   | 'changed'
   | 'partial'

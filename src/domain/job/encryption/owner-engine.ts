@@ -28,6 +28,7 @@ import { type EffectCall } from '../../act/proof-verdict.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { referenceHashOf } from '../../stored/call-hashes.ts'
 import { isEncryptedResult } from '../../stored/encrypted-result.ts'
+import { MARK_VERSION } from '../../stored/marks.ts'
 import { type Encryption, encryptedAnswer, encryptedOutcome, encryptedResult, stepPlace } from './encrypted.ts'
 
 /** The part of the store that an owner uses. */
@@ -149,6 +150,7 @@ function encryptedCarried({ answer, settled, step }: Carried, id: string, ring: 
 }
 
 function encryptedStep(step: NewStep, id: string, ring: KeyRing): NewStep {
+  if (step.resultVersion === MARK_VERSION) return step
   const { name, state, effect } = step
   const hasResult = state === 'done' || state === 'refused'
   const output = step.output && { output: encryptedStep(step.output, id, ring) }
@@ -165,7 +167,7 @@ function encryptedStep(step: NewStep, id: string, ring: KeyRing): NewStep {
 
 function decryptedStep(step: StepRecord, id: string, ring: KeyRing): StepRecord {
   const { name, state, effect, result, resultVersion } = step
-  if (name === RESTORED_STEP) return step
+  if (name === RESTORED_STEP || resultVersion === MARK_VERSION) return step
   const hasResult = (state === 'done' || state === 'refused' || result !== null) && resultVersion !== NO_RESULT
   if (hasResult && !isEncryptedResult(resultVersion) && ring.refusePlain) {
     throw new OnceError('STEP_CHANGED', `the result of step "${name}" is not encrypted, and refusePlain is set`, {

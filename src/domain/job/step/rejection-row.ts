@@ -23,7 +23,7 @@ import { Ending, type KeptResponse } from '../../operation/work-result.ts'
 export { REJECTION_POSITION }
 
 /** `declined` and `refused`: the handler did not catch a provider's refusal. */
-export type RejectionCause = 'handler' | 'declined' | 'refused' | 'cancelled'
+export type RejectionCause = 'handler' | 'declined' | 'refused' | 'cancelled' | 'exhausted'
 
 /** The circumstances of a rejection, which a replay could not tell. */
 export interface Grounds {

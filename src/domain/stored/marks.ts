@@ -1,0 +1,24 @@
+/**
+ * Marks: memos without a result, which record a fact about how an operation may end.
+ *
+ * They hold no data, so they are never encrypted, and acts read them by name. Release 0.7.0 does not know their version, so its
+ * workers give such an operation back before its handler starts.
+ *
+ * @module
+ */
+
+import type { NewStep } from '../../contracts/store/job/job-store.ts'
+import { END_POSITION } from '../../contracts/store/job/signal.ts'
+
+export const MARK_VERSION = 2_010
+
+/** The job has used up its attempts, and is rejected as soon as a replay has settled its calls. */
+export const EXHAUSTED_MARK = '#exhausted'
+
+export function markRow(name: string): NewStep {
+  return { name, position: END_POSITION, type: 'memo', state: 'done', result: null, resultVersion: MARK_VERSION }
+}
+
+export function hasMark(steps: readonly { readonly name: string }[], mark: string): boolean {
+  return steps.some(({ name }) => name === mark)
+}
