@@ -115,6 +115,21 @@ export interface LiveKindOptions<Tx, Payload, Result, Earlier = Payload, Input =
    */
   readonly whenRefused?: 'reject' | 'park' | undefined
   /**
+   * After the last failure that `failuresMax` allows: `park` (default) leaves the job to a person. `reject` runs its compensation,
+   * and ends it with `{ code: 'EXHAUSTED' }`.
+   *
+   * @remarks
+   * The failure may be an error of the handler, its `timeoutMs`, or a provider's failure. A call in doubt is settled first, as after a
+   * cancel. The job is still parked:
+   * - after crashes, `STEP_CHANGED`, a failure of the store, a given-up call, or 12 hours of waiting for a provider;
+   * - if the handler has caught the failure of a step, changed something, and thrown that failure again;
+   * - with `whenCancelled: 'compensate'`, if the handler fails before its first `op.onRejected`;
+   * - if its compensation fails too often, or a call stays in doubt.
+   *
+   * A payment that the compensation does not return is listed. A job that finishes a request ignores the option.
+   */
+  readonly whenExhausted?: 'park' | 'reject' | undefined
+  /**
    * The signals that stand for a payment, each with its kind from `once.defineRefund`, as `{ paid: refund }`. Send them with `deliver`.
    * That kind gets each payment once if the job is rejected, or already has another one. Default none.
    *
@@ -223,6 +238,7 @@ export const KIND_OPTIONS: OptionTable<
   whenCancelled: choice(['end', 'compensate'], undefined),
   whenReplaced: choice(['end', 'cancel'], undefined),
   whenRefused: choice(['reject', 'park'], 'reject'),
+  whenExhausted: choice(['park', 'reject'], 'park'),
   whenUnused: AS_GIVEN,
   ...LEASE_OPTIONS.rows(),
 }))

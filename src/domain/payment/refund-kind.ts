@@ -27,7 +27,16 @@ export interface OwnRefundOptions {
 }
 
 /** Options of `once.define` that a refund kind does not take. */
-export const FIXED = ['key', 'scope', 'exactScope', 'schema', 'ignoreMembers', 'whenRefused', 'whenUnused'] as const
+export const FIXED = [
+  'key',
+  'scope',
+  'exactScope',
+  'schema',
+  'ignoreMembers',
+  'whenRefused',
+  'whenExhausted',
+  'whenUnused',
+] as const
 
 /** The payload of a refund job. */
 export type Payment<PerTenant = false, Tenant = string> = PerTenant extends true
@@ -55,6 +64,10 @@ export function kindOptionsOfRefund(options: OwnRefundOptions): object {
   const { perTenant, retentionMs, ...others } = options ?? {}
   const own = REFUND_OPTIONS.read('once.defineRefund', { perTenant, retentionMs })
   const fixed = FIXED.find((name) => name in others)
+  if (fixed === 'whenExhausted')
+    throw new TypeError(
+      'once.defineRefund takes no whenExhausted: a refund that fails is still owed, so its job is parked',
+    )
   if (fixed !== undefined)
     throw new TypeError(`once.defineRefund takes no ${fixed}: its payload is { id }, or with perTenant { id, tenant }`)
   return {

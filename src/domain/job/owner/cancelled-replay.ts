@@ -38,7 +38,7 @@ export async function replayCancelled<Tx>(
  * Runs `handle`, and aborts `op.signal` if it neither ends nor starts a new step soon after its last stored one. A handler that
  * ignores the signal is then left behind: it may hang, which is a usual reason to cancel.
  */
-async function cutShort<Tx>(run: OpRun<Tx>, handle: () => unknown): Promise<unknown> {
+export async function cutShort<Tx>(run: OpRun<Tx>, handle: () => unknown): Promise<unknown> {
   const ofLease = run.op.signal
   const passed = new AbortController()
   run.abortHandlerOn(passed.signal)

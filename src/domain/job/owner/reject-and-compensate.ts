@@ -11,7 +11,7 @@
 import type { StepRecord } from '../../../contracts/store/job/job-store.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { EffectRefused, isGivenUp } from '../../effect/refused-error.ts'
-import { writeVerdicts } from '../../effect/step-writes.ts'
+import { writeStep, writeVerdicts } from '../../effect/step-writes.ts'
 import { encodeDone } from '../../operation/irreversible-outcome.ts'
 import type { Ending } from '../../operation/work-result.ts'
 import { StepHistory } from '../step/history.ts'
@@ -40,6 +40,8 @@ export interface Rejecting<Tx> {
   /** Rejects after `timeoutMs`, at a stop, and when the lease is lost. */
   readonly inTime: (handle: () => unknown) => Promise<unknown>
   readonly isCancelled: boolean
+  /** An earlier attempt has used up `failuresMax` (./exhaustion.ts). */
+  readonly isExhausted: boolean
   readonly onStored: () => void
   /** Called last, before the outcome is stored. */
   readonly onJudged?: (judgement: Judgement) => unknown
@@ -80,7 +82,7 @@ export async function replayAndReject<Tx>(
   }
   const stored = ending instanceof Rejection ? ending.grounds : undefined
   run.endedBy(thrown?.error ?? run.uncaught)
-  const cause = attempt.isCancelled ? 'cancelled' : causeOf(run)
+  const cause = attempt.isCancelled ? 'cancelled' : attempt.isExhausted ? 'exhausted' : causeOf(run)
   return await compensate(attempt, ending, stored ?? { cause, late: [] })
 }
 
@@ -116,7 +118,8 @@ async function windDown<Tx>({ run, inTime }: Rejecting<Tx>): Promise<void> {
   if (run.suspended !== undefined) throw run.suspended
 }
 
-async function compensate<Tx>(attempt: Rejecting<Tx>, ending: Ending, grounds: Grounds): Promise<Ending> {
+/** The handler has ended, and none of its steps is open. */
+export async function compensate<Tx>(attempt: Rejecting<Tx>, ending: Ending, grounds: Grounds): Promise<Ending> {
   const { compensation, port, finished, settings } = attempt.run
   const works = ending instanceof Rejection ? ending.works : compensation.names
   compensation.decide(works)
@@ -180,7 +183,9 @@ async function decide<Tx>(
   const done = encodeDone(ending.value, attempt.run.port.resultBytesMax)
   const rejection = new Rejection(done, works, ending.response, grounds)
   const isOfSteps = belongToSteps(works, attempt.run.finished.ended)
-  await attempt.run.store({ ...rejectionRow(rejection), ...(isOfSteps && { verdict: 'settled' }) })
+  const row = { ...rejectionRow(rejection), ...(isOfSteps && { verdict: 'settled' as const }) }
+  // `store` would also keep the step's last error with its message. A replay does not need it, because it stops at that step.
+  await (grounds.cause === 'exhausted' ? writeStep(attempt.run.port, row) : attempt.run.store(row))
   attempt.onStored()
   return rejection
 }

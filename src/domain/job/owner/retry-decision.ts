@@ -35,7 +35,7 @@ interface Releasing {
   readonly settings: LeaseSettings
   readonly reporter: Reporter
   readonly held: HeldLease
-  readonly paid: PaidAttempts | undefined
+  readonly paid?: PaidAttempts | undefined
 }
 
 export function decideRetry(cause: unknown, releasing: Releasing): Release {
@@ -48,6 +48,22 @@ export function decideRetry(cause: unknown, releasing: Releasing): Release {
   return releasing.held.notes.hasAdvanced || endsWait
     ? { ...release, count: countAfterProgress(releasing.job) }
     : release
+}
+
+/** The release that would park the operation only because of `failuresMax`; undefined after any other end. */
+export function releaseOfLastFailure(cause: unknown, releasing: Releasing): Release | undefined {
+  if (isHopeless(cause) || isRethrown(releasing.held)) return undefined
+  const release = decideRetry(cause, releasing)
+  const failures = release.failed ? (release.count?.failures ?? 0) : 0
+  return release.state === 'parked' && failures >= releasing.settings.failuresMax ? release : undefined
+}
+
+function isHopeless(cause: unknown): boolean {
+  return cause instanceof TooManySteps || isUnstorableResult(cause)
+}
+
+function isRethrown({ notes }: HeldLease): boolean {
+  return (notes.finalFailure ?? notes.compensatedFailure) !== undefined
 }
 
 function withoutFailure(cause: unknown, { job, settings, reporter }: Releasing): Release | undefined {
@@ -102,9 +118,7 @@ function afterFailure(cause: unknown, { job, settings, held }: Releasing): Relea
   const reason = reasonOf(cause, held)
   // The deploy that adds the declaration should need no redrive.
   const isExhausted = failures >= settings.failuresMax && !(cause instanceof MissingDeclaration)
-  const isHopeless = cause instanceof TooManySteps || isUnstorableResult(cause)
-  const isRethrown = (held.notes.finalFailure ?? held.notes.compensatedFailure) !== undefined
-  if (isExhausted || isRethrown || ((isOverdue || isHopeless) && isWorker)) {
+  if (isExhausted || isRethrown(held) || ((isOverdue || isHopeless(cause)) && isWorker)) {
     // The failures of a finishing job must not lock out the caller, whose own handler may work.
     return { state: settings.finishes === true ? 'processing' : 'parked', dueInMs: null, failed: true, reason, count }
   }

@@ -11,13 +11,15 @@ import { EffectRefused, type RefusedEffect } from '../../effect/refused-error.ts
 import { named } from '../../operation/warning-subject.ts'
 import { Ending, endingOf } from '../../operation/work-result.ts'
 import { isCancelled } from '../../stored/cancel-flag.ts'
+import { EXHAUSTED_MARK, hasMark } from '../../stored/marks.ts'
 import { cancelledEnding } from '../cancel/outcome.ts'
 import { isBatchStep } from '../kind-options/batch.ts'
 import { afterReplay } from '../replace/superseded.ts'
 import type { LiveOp } from '../step/op.ts'
 import { pollingAdvice } from '../step/pending-result-warnings.ts'
-import { replayCancelled } from './cancelled-replay.ts'
+import { cutShort, replayCancelled } from './cancelled-replay.ts'
 import { subjectOf } from './claimed.ts'
+import { exhaustedEnding, rejectIfExhausted } from './exhaustion.ts'
 import { listingOf, parksHandler } from './provider-refusal.ts'
 import { type Rejecting, reject, replayAndReject } from './reject-and-compensate.ts'
 import { handlerCountOf, newRun, type OwnedAttempt, type Restored, restoreRun } from './restore-run.ts'
@@ -52,10 +54,19 @@ class HandlerRun<Tx> {
 
   async run(handler: Handler<Tx>): Promise<Handled> {
     const { run, rejection } = this.#restored
-    // The outcome of these two is decided. Their handler is only replayed, to learn its compensation.
+    // The outcome of these three is decided. Their handler is only replayed, to learn its compensation.
     if (this.#isCancelled) return await this.#cancel(handler)
     if (rejection !== undefined) return await replayAndReject(this.#rejecting(), handler, rejection)
+    if (this.#isExhausted)
+      return await replayAndReject(this.#rejecting(), (op) => cutShort(run, () => handler(op)), exhaustedEnding())
 
+    const handled = await this.#goForward(handler)
+    if (handled instanceof Ending || this.#attempt.settings.whenExhausted !== 'reject') return handled
+    return (await rejectIfExhausted(this.#attempt, this.#rejecting(), handled.cause)) ?? handled
+  }
+
+  async #goForward(handler: Handler<Tx>): Promise<Handled> {
+    const { run } = this.#restored
     let ending: Ending
     try {
       ending = endingOf(await this.#inTime(() => handler(run.op)))
@@ -117,6 +128,10 @@ class HandlerRun<Tx> {
     return isCancelled(claimed.job) && !(settings.batch !== undefined && this.#restored.rows.some(isBatchStep))
   }
 
+  get #isExhausted(): boolean {
+    return hasMark(this.#restored.rows, EXHAUSTED_MARK)
+  }
+
   /** A rejection that was stored before the cancel stays the outcome. */
   async #cancel(handler: Handler<Tx>): Promise<Ending> {
     const { job } = this.#attempt.claimed
@@ -133,6 +148,7 @@ class HandlerRun<Tx> {
       run,
       rows,
       isCancelled: isCancelled(claimed.job),
+      isExhausted: this.#isExhausted,
       open: (history) => newRun(this.#attempt, { history, handlerIndex, hasOutput: false, unreadPayments }),
       inTime: (handle) => this.#inTime(handle),
       onJudged: (judgement) => {

@@ -86,6 +86,12 @@ export function reportFailed(
   )
 }
 
+export function reportExhausted(reporter: Reporter, subject: Subject, cause: unknown): void {
+  const why = cause instanceof Suspended ? cause.message : thrownWords(cause)
+  const message = `${named(subject)} gives up, because it failed too often (failuresMax), last with: ${why}. It is rejected after its compensation`
+  reporter.failed('job-exhausted', message, `${subject.kind} ${why}`, factsOf(subject))
+}
+
 export function reportCrashes(reporter: Reporter, job: Subject & { readonly claims: number }): void {
   reportParked(reporter, job, `its process crashed or lost its lease in ${job.claims} attempts (claimsMax)`)
 }
