@@ -37,7 +37,7 @@ export const refundMutants: readonly Mutant[] = [
     'second-payment-kept': [" && answer !== 'other'", '', TEST, 'work A B work B'],
   }),
   ...inFile('src/domain/act/signal.ts', {
-    'time-out-counts-as-unused': ["job.state === 'rejected' || isRejecting(job)", 'true', TEST, 'rejects later'],
+    'time-out-counts-as-unused': ["job.state === 'rejected' || isSurelyRejecting(job)", 'true', TEST, 'rejects later'],
   }),
   ...inFile('src/domain/job/owner/uncompensated-steps.ts', {
     'refund-start-undoes-a-write': ['spare.delete(start)', 'void start', TEST, 'the start of a refund does not count'],

@@ -8,7 +8,7 @@ export const waitMutants: readonly Mutant[] = [
     'unread-signal-forgotten': ["verdict: 'signal'", "verdict: 'settled'", WAIT, 'lists an early signal'],
   }),
   ...inFile('src/domain/act/signal.ts', {
-    'signal-beats-earlier-cancel': ['? isCancelled(job)', '? false', WAIT, 'beats a later signal'],
+    'signal-beats-earlier-cancel': ['? isSurelyCancelled(job)', '? false', WAIT, 'beats a later signal'],
     'late-signal-taken-by-compensation': ['late.includes(name)', 'false', WAIT, 'stays ended'],
   }),
   ...inFile('src/domain/job/wait/send-signal.ts', {

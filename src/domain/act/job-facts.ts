@@ -9,6 +9,7 @@ import { REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
 import type { JobView, StepView, View } from '../../contracts/store/job/job-view.ts'
 import { isCancelled } from '../stored/cancel-flag.ts'
 import { DETAIL_CHARS_MAX } from '../stored/failure-text.ts'
+import { FINAL_MARK } from '../stored/marks.ts'
 
 export const DUE_NOW: Write = { do: 'makeDue', delayMs: 0 }
 export const FRESH_BUDGET = { claims: 0, failures: 0 } as const
@@ -35,6 +36,15 @@ export function stepOf(job: JobView | undefined, name: string): StepView | undef
 /** It is to be compensated, so it can neither succeed nor be replaced. The query must name `REJECTION_STEP`. */
 export function isRejecting(job: JobView): boolean {
   return isCancelled(job) || stepOf(job, REJECTION_STEP) !== undefined
+}
+
+/** The same, but not after a cancel that a final step may void. The query must also name `FINAL_MARK`. */
+export function isSurelyRejecting(job: JobView): boolean {
+  return isSurelyCancelled(job) || stepOf(job, REJECTION_STEP) !== undefined
+}
+
+export function isSurelyCancelled(job: JobView): boolean {
+  return isCancelled(job) && stepOf(job, FINAL_MARK) === undefined
 }
 
 /** Only a replay of its handler can show that such a job has no compensation. */

@@ -9,9 +9,9 @@ import { type Changing, type Decision, type Write } from '../../contracts/store/
 import { ENCRYPTED, REJECTION_POSITION, REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
 import type { JobView, View } from '../../contracts/store/job/job-view.ts'
 import { SIGNALS_MAX, type StoredEnd, WAIT_VERSION } from '../../contracts/store/job/signal.ts'
-import { isCancelled } from '../stored/cancel-flag.ts'
+import { FINAL_MARK } from '../stored/marks.ts'
 import { signalName } from '../stored/wait-names.ts'
-import { hasOutcome, isRejecting, liveJob, stepOf } from './job-facts.ts'
+import { hasOutcome, isSurelyCancelled, isSurelyRejecting, liveJob, stepOf } from './job-facts.ts'
 import { audited, perform } from './perform.ts'
 
 export interface Signal extends StoredEnd {
@@ -46,7 +46,7 @@ export type Signalled =
 
 export function signalJob<Tx>(jobs: Changing<Tx>, signal: Signal, tx?: Tx): Promise<Signalled> {
   const { id, name, act, dryRun, isPayment, savepointToken } = signal
-  const steps = [name, signalName(name), REJECTION_STEP]
+  const steps = [name, signalName(name), REJECTION_STEP, FINAL_MARK]
   const asked = { steps, withNewestRun: true, withListed: isPayment, ignoresOwner: true }
   const query = { doing: 'sending a signal', id, ...asked, signalsMax: SIGNALS_MAX, savepointToken }
   return perform(jobs, query, (view) => decideSignal(view, signal), { ifVersion: act?.ifVersion, dryRun, tx })
@@ -78,7 +78,7 @@ function answerOf(job: JobView | undefined, { id, name, isPayment }: Signal, new
   const hasTimedOut = end?.resultVersion === WAIT_VERSION || end?.resultVersion === WAIT_VERSION + ENCRYPTED
   if (isPayment === true && hasTimedOut && job !== undefined) {
     if (job.state === 'succeeded') return 'succeeded'
-    if (job.state === 'rejected' || isRejecting(job)) return 'ended'
+    if (job.state === 'rejected' || isSurelyRejecting(job)) return 'ended'
   }
   if (end !== undefined) return { result: end.result, resultVersion: end.resultVersion }
   const position = stepOf(job, name)?.position
@@ -88,7 +88,7 @@ function answerOf(job: JobView | undefined, { id, name, isPayment }: Signal, new
   // A compensation may still come to a wait of its own.
   const isOver =
     stepOf(job, REJECTION_STEP) === undefined
-      ? isCancelled(job)
+      ? isSurelyCancelled(job)
       : position !== undefined && position < REJECTION_POSITION
   if (isOver || job.state === 'rejected' || isKnownLate(job, name)) return 'ended'
   if (job.signals.count >= SIGNALS_MAX) return 'full'

@@ -9,9 +9,11 @@ import type { PaidAttempts } from '../../shared/call-reasons.ts'
 
 export class AttemptNotes {
   #hasAdvanced = false
+  #knowsFinalStep = false
   #finalFailure: string | undefined
   #compensatedFailure: string | undefined
   #paid: PaidAttempts[] | undefined
+  #marks: Set<string> | undefined
   #verdicts: Map<string, CompensationVerdict> | undefined
 
   /** A step has finished that was not finished before. */
@@ -49,6 +51,25 @@ export class AttemptNotes {
 
   get paid(): readonly PaidAttempts[] | undefined {
     return this.#paid
+  }
+
+  /** The store has this mark (../stored/marks.ts). */
+  marked(mark: string): void {
+    this.#marks ??= new Set()
+    this.#marks.add(mark)
+  }
+
+  hasMark(mark: string): boolean {
+    return this.#marks?.has(mark) === true
+  }
+
+  /** The handler has asked for a step with `final`, even if that step could not begin. */
+  reachedFinalStep(): void {
+    this.#knowsFinalStep = true
+  }
+
+  get knowsFinalStep(): boolean {
+    return this.#knowsFinalStep
   }
 
   /** The store has this verdict on the step, so it need not be written again. */

@@ -15,6 +15,15 @@ export const MARK_VERSION = 2_010
 /** The job has used up its attempts, and is rejected as soon as a replay has settled its calls. */
 export const EXHAUSTED_MARK = '#exhausted'
 
+/** A final step has begun. Only a replay of the handler can tell which one, and whether it has taken effect. */
+export const FINAL_MARK = '#final'
+
+/** A final step is done, so nothing may compensate. */
+export const PASSED_MARK = '#passed'
+
+/** A child, or a job below one, has begun a final step. */
+export const BELOW_MARK = '#final-below'
+
 export function markRow(name: string): NewStep {
   return { name, position: END_POSITION, type: 'memo', state: 'done', result: null, resultVersion: MARK_VERSION }
 }

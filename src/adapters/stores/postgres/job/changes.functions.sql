@@ -129,6 +129,10 @@ begin
           due_at = case when waits_for = v_write ->> 'name' and waits_until = due_at
             then least(due_at, pg_catalog.clock_timestamp()) else due_at end
         where id = p_id;
+    when 'addMark' then
+      insert into :schema.step (operation_id, fence, name, position, type, state, result_version)
+        values (p_id, v_job.fence, v_write ->> 'name', -1, 'memo', 'done', (v_write ->> 'result_version')::smallint)
+        on conflict do nothing;
     when 'addLateSignal' then
       update :schema.operation set late_signals = late_signals || (v_write ->> 'name')
         where id = p_id and pg_catalog.array_position(late_signals, v_write ->> 'name') is null;
