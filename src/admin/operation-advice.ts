@@ -9,6 +9,7 @@ import { EXPIRED } from '../domain/operation/expired/permit.ts'
 import { isSecondRefundReason } from '../domain/payment/second-refund-reason.ts'
 import { bareCallReason } from '../shared/call-reasons.ts'
 import { ACT_FLAGS } from '../shared/cli-command.ts'
+import { isFinalStepReason } from '../shared/final-step-reasons.ts'
 import { refusedCallIn } from '../shared/refused-reason.ts'
 import { compensatedFailureIn } from '../shared/rethrown-failure-reasons.ts'
 
@@ -55,7 +56,7 @@ export function resolveStep(id = 'ID', effect = 'NAME'): Advice {
 }
 
 export const CANCELLED_STEP: Advice = [
-  'A cancelled operation takes no new step. When it continues, it settles its open calls, compensates, and is rejected with CANCELLED',
+  'A cancelled operation takes no new step. When it continues, it settles its open calls, compensates, and is rejected with CANCELLED. A final step that has taken effect prevents that',
 ]
 
 export function redriveStep(id = 'ID'): Advice {
@@ -84,6 +85,14 @@ export function hasCompensatedFailure({ reason }: { readonly reason: string | nu
 
 export const COMPENSATED_FAILURE_STEP: Advice = [
   'If a handler has changed something after the failure of a step, a redrive runs that step after its compensation, and does not take the compensation back. Look at the later steps first. If they gave back or released what the step needs, restore that by hand, or end the job with `resolve --not-applied`',
+]
+
+export function isParkedByFinalStep({ reason }: { readonly reason: string | null }): boolean {
+  return isFinalStepReason(reason)
+}
+
+export const NO_RETURN_STEP: Advice = [
+  'After a final step, also of a child, nothing is compensated. If you can fix the cause or settle the doubt of the child, redrive. Otherwise correct your books by hand, and end the operation with `resolve --found`, or with `resolve --not-applied --against-evidence`',
 ]
 
 export function isSecondRefund({ state, reason }: { readonly state: string; readonly reason: string | null }): boolean {

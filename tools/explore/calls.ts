@@ -248,7 +248,7 @@ export class Calls {
   async #decline(effect: Effect | undefined, name: string): Promise<Answer> {
     const { story, world, settings } = this.#host
     const { decline = DECLINED } = settings
-    const undoes = effect !== undefined && (effect.isOwed || (await world.database.isCompensating(effect.operationId)))
+    const undoes = effect !== undefined && (effect.isOwed || (await world.database.cannotReject(effect.operationId)))
     if (undoes) this.beyondRepair = `has refused ${name}`
     this.hasRefusedOther ||= effect?.isMoney === false
     const answer = undoes ? NOT_UNDONE : json(decline.status, decline.body)

@@ -8,6 +8,7 @@
 
 import { frame } from '../../src/adapters/stores/pglite/frame.ts'
 import { REJECTION_POSITION } from '../../src/contracts/store/job/job-store.ts'
+import { PASSED_MARK } from '../../src/domain/stored/marks.ts'
 import { withTimers } from './clock.ts'
 import { SharedStatements } from './shared-statements.ts'
 import type { Pglite } from './start-pglite.ts'
@@ -140,10 +141,11 @@ export class Database {
       from ${this.#schema}.operation where due_at is not null`)
   }
 
-  async isCompensating(operationId: string): Promise<boolean> {
+  /** Whether the operation compensates, or has passed a final step. A refusal then parks it. */
+  async cannotReject(operationId: string): Promise<boolean> {
     const rows = await this.#run<{ id: string }>(
-      // sql-built: a constant.
-      `select operation_id as id from ${this.#schema}.step where position = ${REJECTION_POSITION}`,
+      // sql-built: constants.
+      `select operation_id as id from ${this.#schema}.step where position = ${REJECTION_POSITION} or name = '${PASSED_MARK}'`,
     )
     return rows.some(({ id }) => id === operationId)
   }

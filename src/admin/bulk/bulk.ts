@@ -17,6 +17,7 @@ import { checkAct, flagOf } from '../actor-and-reason.ts'
 import { countPlaces } from '../failure-source-lines.ts'
 import { hasCompensatedFailure } from '../operation-advice.ts'
 import { cancel } from '../repair/cancel.ts'
+import { MadePayouts } from '../repair/made-payouts.ts'
 import { discardMessages, sendBack } from '../repair/quarantine.ts'
 import { redrive } from '../repair/redrive.ts'
 import { rerunOfMany } from '../repair/rerun.ts'
@@ -88,6 +89,7 @@ export async function bulk<Tx>(
   let sawRefused = false
   let hasCompensated = false
   let places: Record<string, number> | undefined
+  const payouts = act === 'cancel' && limits.dryRun ? new MadePayouts(engine) : undefined
   // The newest row that was counted. Rows that arrive later are left alone, so the act ends.
   let newestMs = 0
   async function* pages(): AsyncIterable<readonly Row[]> {
@@ -103,6 +105,7 @@ export async function bulk<Tx>(
         if (passes === 1) {
           sawRefused ||= rows.some((row) => causeOf(shelf, row) === 'refused-call')
           hasCompensated ||= open.some(({ lastError }) => hasCompensatedFailure({ reason: lastError }))
+          await payouts?.add(open.map(({ id }) => id))
           places = countPlaces(open, places)
           redrivenBefore += matching.length - open.length
           newestMs = Math.max(newestMs, ...open.map((row) => row.sinceMs))
@@ -134,6 +137,7 @@ export async function bulk<Tx>(
     isRefused,
     sawRefused,
     hasCompensated,
+    payouts: payouts?.lines,
     canUndo,
     resend: options.resend,
     acceptChanged: options.acceptChanged,
@@ -188,6 +192,7 @@ async function actOnOperation<Tx>(
     { id },
     { ...by, resend, ifVersion: shelf === 'processing' ? undefined : version },
   )
+  if (answer === 'decided' && (await engine.store.jobs.find(id)) !== undefined) return 'final'
   // For a cancel, this answer is no refusal.
   return answer === 'needsRetry' ? 'cancelling' : answer
 }

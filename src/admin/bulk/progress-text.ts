@@ -25,6 +25,8 @@ interface Run {
   readonly sawRefused: boolean
   /** A matching operation has changed something after the failure of a step. */
   readonly hasCompensated: boolean
+  /** Of the dry run of a cancel. */
+  readonly payouts?: readonly string[] | undefined
   readonly resend?: boolean | undefined
   readonly acceptChanged?: boolean | undefined
   readonly canUndo: boolean
@@ -37,6 +39,7 @@ const REFUSALS: Readonly<Record<string, string>> = {
   ...MESSAGE_REFUSED,
   ...NOT_RERUN,
   needsRetry: 'It is a request or once.run, which only a retry of its caller or `finish` continues.',
+  final: 'It has passed a final step, so no cancel can end it.',
   changed: 'Another process has taken or changed it meanwhile.',
   held: 'A consumer or relay holds it, or has taken it meanwhile. Run this again; if it is still held, stop that process first.',
 }
@@ -52,7 +55,7 @@ export function bulkNotice(report: PacedReport<unknown> & { readonly redrivenBef
   } else if (total === 0 && !stopped && !run.isWaiting && !run.isRefused) {
     lines.push('For those that wait for their next attempt, add --waiting (`waiting: true`).')
   }
-  if (run.act === 'cancel' && total > 0) lines.push(callsAfterCancel(run.resend))
+  if (run.act === 'cancel' && total > 0) lines.push(callsAfterCancel(run.resend), ...(run.payouts ?? []))
   if (run.acceptChanged === true && total > 0) lines.push(CHANGE_ACCEPTED)
   if (run.act === 'redrive' && run.hasCompensated) lines.push(AFTER_COMPENSATION)
   if (run.act === 'redrive' && run.sawRefused && !run.isRefused) lines.push(LEFT_OUT)

@@ -9,10 +9,16 @@ import type { JobRecord, StepRecord } from '../../contracts/store/job/job-store.
 import { mustNotStay } from '../../domain/job/owner/left-steps.ts'
 import { isCompensating } from '../../domain/job/step/rejection-row.ts'
 import { isCancelled } from '../../domain/stored/cancel-flag.ts'
+import { hasMark, PASSED_MARK } from '../../domain/stored/marks.ts'
 import { shellWord } from '../../shared/shell-word.ts'
 import type { Objection } from './call-evidence.ts'
 
 export function objectionsOfAppliedCalls(job: JobRecord, steps: readonly StepRecord[]): Objection[] {
+  if (hasMark(steps, PASSED_MARK)) {
+    const message =
+      'The operation has passed a final step, which "not applied" denies. Use `redrive` or --found instead.'
+    return [{ code: 'contradicted', message }]
+  }
   const names = steps.filter((step) => step.state === 'done' && mustNotStay(step)).map(({ name }) => shellWord(name))
   if (names.length === 0) return []
   const advice =

@@ -16,8 +16,10 @@ import {
   hasCompensatedFailure,
   hasOtherCode,
   isParkedByCall,
+  isParkedByFinalStep,
   isParkedByRefusal,
   isSecondRefund,
+  NO_RETURN_STEP,
   REFUSED_CALL_STEP,
   redriveStep,
   refusedStep,
@@ -210,6 +212,7 @@ function parkedStep(standstills: readonly Standstill[]): NextStep {
     ...refused,
     ...bounded,
     ...(reasons.some((reason) => hasCompensatedFailure({ reason: reason ?? null })) ? [COMPENSATED_FAILURE_STEP] : []),
+    ...(reasons.some((reason) => isParkedByFinalStep({ reason: reason ?? null })) ? [NO_RETURN_STEP] : []),
     ...(second ? [secondRefundStep()] : []),
     ...heldSteps(reasons),
   ]

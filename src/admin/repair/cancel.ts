@@ -18,6 +18,7 @@ import { refuseUnknownOptions } from '../../shared/options.ts'
 import { checkAct, flagOf, type VersionedActOptions } from '../actor-and-reason.ts'
 import { checkVersion, unlessChanged } from '../evidence/version-check.ts'
 import { findId, type OperationReference } from '../reference.ts'
+import { payoutLines } from './made-payouts.ts'
 import { CANCEL_ANSWERS, CANCEL_IS_FINAL, callsAfterCancel, NOTHING_CHANGED } from './notices.ts'
 import { explain, nextLine } from './read-state-for-notice.ts'
 import { retentionOf } from './retention-after-repair.ts'
@@ -51,11 +52,13 @@ export async function cancel<Tx>(
     cancelAlone(engine, { id, withRuns: !('id' in reference), outcome, act, dryRun, withholds }),
   )
   await explain(engine, options, { answer }, async () => {
+    const isUnfinished = answer === 'decided' && (await engine.store.jobs.find(id)) !== undefined
+    if (isUnfinished) return await payoutLines(engine, id)
     if (answer === 'decided' || answer === 'notFound' || answer === 'busy' || answer === 'changed')
       return [CANCEL_ANSWERS[answer]]
     const details = answer === 'cancelled' ? retention.lines : [callsAfterCancel(options.resend)]
     const what = [CANCEL_ANSWERS[answer], ...details].join(' ')
-    if (dryRun) return [NOTHING_CHANGED, what]
+    if (dryRun) return [NOTHING_CHANGED, what, ...(await payoutLines(engine, id))]
     // The key may name an earlier run that is finished.
     const isOpen = answer !== 'cancelled' && job !== undefined
     return [what, ...(isOpen ? [await nextLine(engine, id)] : []), CANCEL_IS_FINAL]

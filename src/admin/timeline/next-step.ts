@@ -23,8 +23,10 @@ import {
   hasOtherCode,
   isKept,
   isParkedByCall,
+  isParkedByFinalStep,
   isParkedByRefusal,
   isSecondRefund,
+  NO_RETURN_STEP,
   needsCaller,
   REFUSED_CALL_STEP,
   redriveStep,
@@ -100,6 +102,7 @@ function steps(operation: LinkedOperation, job: JobRecord, why: WhyWaiting | und
   if (job.state === 'parked' && isParkedByRefusal(job)) next.push(['needsCare', REFUSED_CALL_STEP])
   if (isParkedByCall(job)) next.push(['needsCare', BOUNDED_CALL_STEP])
   if (dueInMs === null && hasCompensatedFailure(job)) next.push(['needsCare', COMPENSATED_FAILURE_STEP])
+  if (isParkedByFinalStep(job)) next.push(['needsCare', NO_RETURN_STEP])
   if (hasOtherCode(job)) next.push(['hasOtherCode', changedStep(id)])
   if (needsCaller(job)) next.push(['needsCaller', callerStep([job], id)])
   if (why !== undefined) next.push(dueStep(noun, why, nowMs))

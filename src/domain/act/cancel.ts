@@ -1,7 +1,7 @@
 /**
  * Cancel: an unfinished operation must end as rejected, after its compensation.
  *
- * The cancel flag is the sign of its version, which no other act changes. Workers and callers take only versions that they know, so one
+ * The cancel flag is the sign of its version, which only `voidCancel` changes back. Workers and callers take only versions that they know, so one
  * that cannot compensate never continues the operation.
  *
  * @module
@@ -19,8 +19,9 @@ import { REJECTION_POSITION } from '../../contracts/store/job/job-store.ts'
 import type { JobView, StepView, View } from '../../contracts/store/job/job-view.ts'
 import { isInDoubt } from '../stored/call-doubt.ts'
 import { isCancelled } from '../stored/cancel-flag.ts'
-import { DUE_NOW, FRESH_BUDGET, hasOutcome, mayCompensate } from './job-facts.ts'
-import { audited, performSettled } from './perform.ts'
+import { hasMark, PASSED_MARK } from '../stored/marks.ts'
+import { DUE_NOW, FRESH_BUDGET, hasOutcome, liveJob, mayCompensate } from './job-facts.ts'
+import { audited, perform, performSettled } from './perform.ts'
 import { closed } from './refused-job.ts'
 
 export interface Cancel {
@@ -44,9 +45,10 @@ export interface Cancel {
 /**
  * - `cancelled`: it is rejected with `{ code: 'CANCELLED' }`, by this call or an earlier one. An operation that was
  *   compensating already keeps its own rejection.
- * - `cancelling`: it takes no new step. A worker compensates, and then stores the rejection.
+ * - `cancelling`: it takes no new step. A worker compensates, and then stores the rejection. If a step with `final` turns out
+ *   to have taken effect, the cancel is void, and the operation goes on.
  * - `needsRetry`: the same, but it has no worker. The next retry of its caller compensates, or the job of `once.admin.finish`.
- * - `decided`: too late, it has another outcome.
+ * - `decided`: too late, it has another outcome, or has passed a step with `final`.
  * - `notFound`: there is no such operation. A later start with its key runs.
  * - `busy`: an open transaction holds it. Nothing was changed; try again.
  */
@@ -59,7 +61,8 @@ const LOG: RowWrite = { do: 'log', event: 'cancelled', detail: null }
 
 export async function cancelJob<Tx>(jobs: Changing<Tx>, cancel: Cancel, tx?: Tx): Promise<CancelAnswer> {
   const { id, withRuns, withholds = false, act, dryRun } = cancel
-  const query = { doing: 'cancelling an operation', id, withRuns, withCalls: withholds, ignoresOwner: !withholds }
+  const asked = { steps: [PASSED_MARK], withCalls: withholds, ignoresOwner: !withholds }
+  const query = { doing: 'cancelling an operation', id, withRuns, ...asked }
   const how = { ifVersion: act?.ifVersion, dryRun, tx }
   const found = await performSettled(jobs, query, (view) => decideForRuns(view, cancel), how)
   if (found === 'busy') return found
@@ -88,6 +91,7 @@ function decideCancel(job: JobView, cancel: Cancel): Decision<CancelAnswer> {
     const answer = isCancelled(job) && state === 'rejected' && !job.isProvisional ? 'cancelled' : 'decided'
     return job.refused === null ? { answer } : { answer, ...closed(job, act) }
   }
+  if (hasMark(job.steps, PASSED_MARK)) return { answer: 'decided' }
   const cancelEntry = audited(act, 'operation.cancel', id, { operation: state })
   const isOfEarlyKind = compensatingEarly?.get(job.kind ?? '') === job.version
   if (!isCancelled(job) && !mayCompensate(job) && !isOfEarlyKind) {
@@ -101,6 +105,15 @@ function decideCancel(job: JobView, cancel: Cancel): Decision<CancelAnswer> {
   const answer = job.kind === null ? 'needsRetry' : 'cancelling'
   if (isCancelled(job)) return writes.length === 0 ? { answer } : { answer, jobs: [{ id, writes }], audit }
   return { answer, jobs: [{ id, writes: [...compensateFirst(outcome), ...writes] }], audit: [...cancelEntry, ...audit] }
+}
+
+/** For the owner of an operation that has passed a final step. No later cancel of this release sets the flag again. */
+export function voidCancel(jobs: Changing, id: string): Promise<'void' | 'busy'> {
+  return perform(jobs, { doing: 'taking a cancel back', id, ignoresOwner: true }, (view) => {
+    const job = liveJob(view)
+    if (job === undefined || hasOutcome(job) || !isCancelled(job)) return { answer: 'void' }
+    return { answer: 'void', jobs: [{ id, writes: [{ do: 'markCancelled' }] }] }
+  })
 }
 
 /** The cancel of a job that cannot have a compensation. A cancelled parent applies it to its waiting children at once, without `decideCancel`. */

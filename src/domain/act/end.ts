@@ -8,6 +8,7 @@ import { type Changing, type Decision, type Outcome, type Write } from '../../co
 import { REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
 import type { JobView } from '../../contracts/store/job/job-view.ts'
 import { isInDoubt } from '../stored/call-doubt.ts'
+import { FINAL_MARK, hasMark, PASSED_MARK } from '../stored/marks.ts'
 import { compensateFirst } from './cancel.ts'
 import { asDetail, hasOutcome, isRejecting, liveJob, mayCompensate } from './job-facts.ts'
 import { performSettled } from './perform.ts'
@@ -27,14 +28,14 @@ export interface End {
 
 /**
  * - `ended`: it has this outcome now, or is cancelled. Its owner, if it had one, is fenced.
- * - `kept`: one of its effects may have happened, or it is cancelled, compensating or locked: it goes on, or waits for a person (I11).
+ * - `kept`: one of its effects or final steps may have happened, or it is cancelled, compensating or locked: it goes on, or waits for a person (I11).
  * - `decided`: it had its outcome already.
  * - `missing`: there is no such operation.
  */
 export type EndAnswer = 'ended' | 'kept' | 'decided' | 'missing'
 
 export async function endJob<Tx>(jobs: Changing<Tx>, end: End, tx?: Tx): Promise<EndAnswer> {
-  const query = { doing: 'ending a job', id: end.id, steps: [REJECTION_STEP], withCalls: true }
+  const query = { doing: 'ending a job', id: end.id, steps: [REJECTION_STEP, FINAL_MARK, PASSED_MARK], withCalls: true }
   const answer = await performSettled(jobs, query, (view) => decideEnd(liveJob(view), end), { tx })
   return answer === 'busy' ? 'kept' : answer
 }
@@ -46,6 +47,8 @@ function decideEnd(job: JobView | undefined, end: End): Decision<EndAnswer> {
   const hasDoubt = job.steps.some(({ state, effect }) => isInDoubt(state, effect?.looks))
   const staysParked = job.state === 'parked' && end.keepsParked === true
   if (isRejecting(job) || hasDoubt || staysParked || ifToken !== job.owner.token) return { answer: 'kept' }
+  // Only a replay can show that a final step which has begun was not applied.
+  if (hasMark(job.steps, end.replays === true ? PASSED_MARK : FINAL_MARK)) return { answer: 'kept' }
   const writes: Write[] =
     end.replays === true && mayCompensate(job)
       ? [...compensateFirst(outcome), { do: 'set', fields: { replacedBy: by } }]

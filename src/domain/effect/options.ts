@@ -196,6 +196,15 @@ export interface EffectOptions<Request, Result> {
    */
   readonly mayStay?: boolean | undefined
   /**
+   * The call cannot be undone, like a payout. Once it has taken effect, a cancel is void and nothing compensates: a later
+   * rejection parks the operation. Default false.
+   *
+   * @remarks
+   * A cancel first settles the call if it is in doubt, even with `mayStay` or `at-least-once`. It holds only if the call was not applied.
+   * A final call takes no `undo`. In a compensation the option has no effect.
+   */
+  readonly final?: boolean | undefined
+  /**
    * Selects the part of the response to store. Default: the whole response as JSON, with its getters.
    *
    * @remarks

@@ -124,6 +124,7 @@ export interface LiveKindOptions<Tx, Payload, Result, Earlier = Payload, Input =
    * - after crashes, `STEP_CHANGED`, a failure of the store, a given-up call, or 12 hours of waiting for a provider;
    * - if the handler has caught the failure of a step, changed something, and thrown that failure again;
    * - with `whenCancelled: 'compensate'`, if the handler fails before its first `op.onRejected`;
+   * - after a step with `final`;
    * - if its compensation fails too often, or a call stays in doubt.
    *
    * A payment that the compensation does not return is listed. A job that finishes a request ignores the option.

@@ -13,7 +13,7 @@ const DONE = ['cancelled', 'cancelling', 'needsRetry']
 
 const NOTES = `
 A cancel cannot be undone. If a keyed call without \`reconcile\` is in doubt, the job first repeats it, which may
-charge the customer.`
+charge the customer. --dry-run names each payout that has been made. After a final step, a cancel is void.`
 
 export function cancel(program: Command, io: CliIo): void {
   const what = 'end a job or an operation as rejected, after its compensation'

@@ -19,8 +19,10 @@ import {
   hasOtherCode,
   isKept,
   isParkedByCall,
+  isParkedByFinalStep,
   isParkedByRefusal,
   isSecondRefund,
+  NO_RETURN_STEP,
   needsCaller,
   REFUSED_CALL_STEP,
   reasonText,
@@ -67,6 +69,7 @@ function operationTable({ operations, money = [] }: Entries): Table {
     ...(others.some(isParkedByRefusal) ? [REFUSED_CALL_STEP] : []),
     ...(others.some(isParkedByCall) ? [BOUNDED_CALL_STEP] : []),
     ...(others.some(hasCompensatedFailure) ? [COMPENSATED_FAILURE_STEP] : []),
+    ...(others.some(isParkedByFinalStep) ? [NO_RETURN_STEP] : []),
     ...(others.some(hasOtherCode) ? [changedStep()] : []),
     ...(others.some(needsCaller) ? [callerStep(others.filter(needsCaller))] : []),
   ]

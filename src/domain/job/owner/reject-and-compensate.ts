@@ -14,6 +14,7 @@ import { EffectRefused, isGivenUp } from '../../effect/refused-error.ts'
 import { writeStep, writeVerdicts } from '../../effect/step-writes.ts'
 import { encodeDone } from '../../operation/irreversible-outcome.ts'
 import type { Ending } from '../../operation/work-result.ts'
+import { FINAL_MARK } from '../../stored/marks.ts'
 import { StepHistory } from '../step/history.ts'
 import type { LiveOp } from '../step/op.ts'
 import type { OpRun } from '../step/op-run.ts'
@@ -26,6 +27,7 @@ import {
 } from '../step/rejection-row.ts'
 import { withoutNumber } from '../step/round-names.ts'
 import { StepVerdicts } from './compensation-verdicts.ts'
+import { refuseAfterLateChild, refuseReturn } from './point-of-no-return.ts'
 import { isDeclinedPayment } from './provider-refusal.ts'
 import { belongToSteps, type Judgement } from './uncompensated-steps.ts'
 import { refundUnused } from './unused-payments.ts'
@@ -89,13 +91,14 @@ export async function replayAndReject<Tx>(
 /**
  * The handler has ended with a rejection.
  *
- * @param mayLeaveOut - It may end without some stored steps, as after an EffectRefused, unless a compensation depends on them.
+ * @param mayLeaveOut - It may end without some stored steps, as after an EffectRefused, unless a compensation or a final step
+ *   depends on them.
  */
 export async function reject<Tx>(attempt: Rejecting<Tx>, ending: Ending, mayLeaveOut: boolean): Promise<Ending> {
-  const { history, compensation, finished } = attempt.run
+  const { history, compensation, finished, port } = attempt.run
   const grounds = { cause: causeOf(attempt.run), late: finished.late() }
   await windDown(attempt)
-  if (!mayLeaveOut || compensation.names.length > 0) history.end()
+  if (!mayLeaveOut || compensation.names.length > 0 || port.held.notes.hasMark(FINAL_MARK)) history.end()
   // A route has made a 4xx of this error, but no provider has said no.
   if (isGivenUp(attempt.run.uncaught)) throw attempt.run.uncaught
   return await compensate(attempt, ending, grounds)
@@ -121,11 +124,14 @@ async function windDown<Tx>({ run, inTime }: Rejecting<Tx>): Promise<void> {
 /** The handler has ended, and none of its steps is open. */
 export async function compensate<Tx>(attempt: Rejecting<Tx>, ending: Ending, grounds: Grounds): Promise<Ending> {
   const { compensation, port, finished, settings } = attempt.run
+  const origin = attempt.isCancelled || attempt.isExhausted ? 'outside' : 'own'
+  await refuseReturn(attempt.run, ending instanceof Rejection ? 'stored' : origin)
   const works = ending instanceof Rejection ? ending.works : compensation.names
   compensation.decide(works)
   const verdicts = new StepVerdicts(port, grounds, finished.ended, attempt.rows, compensation.finished)
   const isDecided = (works.length === 0 && settings.refunds === undefined) || ending instanceof Rejection
   const rejection = isDecided ? ending : await decide(attempt, ending, works, grounds)
+  if (!isDecided) await refuseAfterLateChild(attempt.run)
   if (works.length > 0) await runWorks(attempt, works, verdicts)
   // Before `settle`, which would take a payment off the list although its refund is not started yet.
   const payments = await refundUnused(attempt.run, (signal) => verdicts.mayHaveRefunded(signal))

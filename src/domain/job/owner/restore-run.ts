@@ -12,6 +12,7 @@ import { takeLostWindow } from '../../effect/restored.ts'
 import { noteVerdicts } from '../../effect/step-writes.ts'
 import type { HeldLease } from '../../lease/lease.ts'
 import { finisherOf } from '../../operation/unfinished-request-data.ts'
+import { MARK_VERSION } from '../../stored/marks.ts'
 import { isOutput } from '../../stored/output-rows.ts'
 import { type OwnerEngine, refuseEncrypted } from '../encryption/owner-engine.ts'
 import type { LeaseSettings } from '../options.ts'
@@ -55,6 +56,7 @@ export async function restoreRun<Tx>(attempt: OwnedAttempt<Tx>, handlerIndex: nu
   const rows = isFirstOwner ? [] : await readSteps(attempt)
   refuseEncrypted(rows)
   noteVerdicts(held, rows)
+  for (const { name, resultVersion } of rows) if (resultVersion === MARK_VERSION) held.notes.marked(name)
   held.written?.inherit(rows)
   const rejection = storedRejection(rows)
   const ofHandler = rejection === undefined ? rows : rows.filter(({ position }) => position < REJECTION_POSITION)

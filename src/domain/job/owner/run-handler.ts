@@ -11,15 +11,17 @@ import { EffectRefused, type RefusedEffect } from '../../effect/refused-error.ts
 import { named } from '../../operation/warning-subject.ts'
 import { Ending, endingOf } from '../../operation/work-result.ts'
 import { isCancelled } from '../../stored/cancel-flag.ts'
-import { EXHAUSTED_MARK, hasMark } from '../../stored/marks.ts'
+import { EXHAUSTED_MARK } from '../../stored/marks.ts'
 import { cancelledEnding } from '../cancel/outcome.ts'
 import { isBatchStep } from '../kind-options/batch.ts'
 import { afterReplay } from '../replace/superseded.ts'
+import { hasPassedFinalStep } from '../step/final-step.ts'
 import type { LiveOp } from '../step/op.ts'
 import { pollingAdvice } from '../step/pending-result-warnings.ts'
 import { cutShort, replayCancelled } from './cancelled-replay.ts'
 import { subjectOf } from './claimed.ts'
 import { exhaustedEnding, rejectIfExhausted } from './exhaustion.ts'
+import { goingOn } from './point-of-no-return.ts'
 import { listingOf, parksHandler } from './provider-refusal.ts'
 import { type Rejecting, reject, replayAndReject } from './reject-and-compensate.ts'
 import { handlerCountOf, newRun, type OwnedAttempt, type Restored, restoreRun } from './restore-run.ts'
@@ -54,6 +56,7 @@ class HandlerRun<Tx> {
 
   async run(handler: Handler<Tx>): Promise<Handled> {
     const { run, rejection } = this.#restored
+    if (this.#isCancelled && this.#hasPassed && rejection === undefined) throw await goingOn(run)
     // The outcome of these three is decided. Their handler is only replayed, to learn its compensation.
     if (this.#isCancelled) return await this.#cancel(handler)
     if (rejection !== undefined) return await replayAndReject(this.#rejecting(), handler, rejection)
@@ -61,7 +64,8 @@ class HandlerRun<Tx> {
       return await replayAndReject(this.#rejecting(), (op) => cutShort(run, () => handler(op)), exhaustedEnding())
 
     const handled = await this.#goForward(handler)
-    if (handled instanceof Ending || this.#attempt.settings.whenExhausted !== 'reject') return handled
+    if (handled instanceof Ending || this.#attempt.settings.whenExhausted !== 'reject' || this.#hasPassed)
+      return handled
     return (await rejectIfExhausted(this.#attempt, this.#rejecting(), handled.cause)) ?? handled
   }
 
@@ -106,7 +110,7 @@ class HandlerRun<Tx> {
 
   /** Whether the error is a provider's refusal that becomes the outcome. Some refusals park the job instead. */
   #rejectsFor(error: unknown): error is EffectRefused {
-    if (!(error instanceof EffectRefused)) return false
+    if (!(error instanceof EffectRefused) || this.#hasPassed) return false
     const { run } = this.#restored
     // Another handler of a list may have caught this refusal and gone on. The rejection then fails with STEP_CHANGED.
     const mayBeCaught = handlerCountOf(this.#attempt) > 1 && run.history.unreached !== undefined
@@ -129,7 +133,11 @@ class HandlerRun<Tx> {
   }
 
   get #isExhausted(): boolean {
-    return hasMark(this.#restored.rows, EXHAUSTED_MARK)
+    return this.#attempt.held.notes.hasMark(EXHAUSTED_MARK) && !this.#hasPassed
+  }
+
+  get #hasPassed(): boolean {
+    return hasPassedFinalStep(this.#attempt.held)
   }
 
   /** A rejection that was stored before the cancel stays the outcome. */

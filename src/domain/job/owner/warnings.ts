@@ -92,6 +92,11 @@ export function reportExhausted(reporter: Reporter, subject: Subject, cause: unk
   reporter.failed('job-exhausted', message, `${subject.kind} ${why}`, factsOf(subject))
 }
 
+export function reportVoidCancel(reporter: Reporter, id: string): void {
+  const message = `The cancel of operation ${id} is void, because its final step has taken effect. The operation goes on`
+  reporter.report('cancel-void', message, id, { operationId: id })
+}
+
 export function reportCrashes(reporter: Reporter, job: Subject & { readonly claims: number }): void {
   reportParked(reporter, job, `its process crashed or lost its lease in ${job.claims} attempts (claimsMax)`)
 }

@@ -13,6 +13,7 @@ import { type EndAnswer, endJob } from '../../act/end.ts'
 import { Ending } from '../../operation/work-result.ts'
 import { isInDoubt, isRefusedResult } from '../../stored/call-doubt.ts'
 import { isCancelled } from '../../stored/cancel-flag.ts'
+import { hasMark, PASSED_MARK } from '../../stored/marks.ts'
 import { isAccepted } from '../cancel/cancel.ts'
 import type { LeaseSettings } from '../options.ts'
 import { outcomeOfCancelledJob, storedOutcome } from '../step/cancelled-outcome.ts'
@@ -45,7 +46,7 @@ type Fate = 'keep' | 'cancel' | 'replay' | 'end'
 
 function fateOf(superseded: Superseded, { whenReplaced }: OfKind, mayFinish: boolean): Fate {
   const { job, steps } = superseded
-  if (isCancelled(job) || isCompensating(steps)) return 'keep'
+  if (isCancelled(job) || isCompensating(steps) || hasMark(steps, PASSED_MARK)) return 'keep'
   const hasDoubt = steps.some(({ state, effect }) => isInDoubt(state, effect?.looks))
   if (whenReplaced === 'end') return hasDoubt ? 'keep' : 'end'
   if (whenReplaced === 'cancel' || job.run?.compensates === true) return 'cancel'

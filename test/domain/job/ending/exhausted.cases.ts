@@ -124,7 +124,7 @@ export function exhaustedCases(open: () => Shop): void {
       (op) =>
         op
           .transaction('ship', down)
-          .catch((error) => op.transaction('free', () => null).then(() => Promise.reject(error))),
+          .catch((error: Error) => op.transaction('free', () => null).then(() => Promise.reject(error))),
     ],
     [
       'a given-up call',

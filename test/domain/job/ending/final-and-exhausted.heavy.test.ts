@@ -1,12 +1,18 @@
 import pg from 'pg'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
 import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
+import type { LiveOp } from '../../../../src/index.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
+import { codeOf, PREVIOUS } from '../../../support/released-code.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
+import { databaseForOlderReleases } from '../../../support/upgraded-database.ts'
 import { Shop } from '../cancel/cancel.cases.ts'
+import { later, workOn } from '../family/family.cases.ts'
+import { sendingKey } from '../sending-key.ts'
 import { exhaustedCases, GIVES_UP } from './exhausted.cases.ts'
+import { BOOKED, bulkCases, finalCases, withdrawal } from './final.cases.ts'
 
 const shopOn = (store: unknown, isEncrypted = false) => new Shop(store as Store<unknown>, isEncrypted)
 
@@ -20,6 +26,8 @@ describe.for([false, true])('postgres (guarded and encrypted: %s)', (isGuarded) 
   })
   afterAll(() => pool.end().then(() => setup.close()))
   exhaustedCases(open)
+  finalCases(open)
+  bulkCases(open)
 
   test('the code of the last error is readable in the table only without encryption', async () => {
     const shop = open()
@@ -40,4 +48,40 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   })
   afterAll(() => database.close())
   exhaustedCases(open)
+  finalCases(open)
+  bulkCases(open)
 })
+
+test.for(['new', 'old'])(
+  'after a payout by the %s code, the new code voids a cancel by the last release',
+  async (payer) => {
+    const database = await databaseForOlderReleases()
+    const pool = new pg.Pool({ connectionString: database.url })
+    onTestFinished(() => pool.end().then(() => database.drop()))
+    const release = await codeOf(PREVIOUS)
+    const old = { once: release.createOnce({ store: release.postgres(pool), quiet: true }) as Shop['once'] }
+    const shop = shopOn(postgres(pool))
+    const nap = (op: LiveOp<unknown>) => op.sleep('nap', 60_000)
+    const kind = shop.define(withdrawal(shop, nap))
+    const oldKind = old.once.define(kind.name, {
+      async handler(op: LiveOp<unknown>) {
+        await op.transaction('hold', () => shop.apply('hold'), { undo: () => shop.apply('release') })
+        const facts = { amount: 400, currency: 'EUR', direction: 'out' } as const
+        await op.effect('payout', {
+          request: null,
+          facts,
+          delivery: 'keyed',
+          call: sendingKey(() => shop.apply('payout')),
+        })
+        await nap(op)
+      },
+    })
+    await kind.start(shop.job)
+    await (payer === 'new' ? workOn(shop, kind) : workOn(old, oldKind))
+    expect(await oldKind.cancel(shop.name)).toBe('cancelling')
+    // Its worker must leave the job alone.
+    if (payer === 'new') await workOn(old, oldKind)
+    await later(shop)
+    expect([shop.done, await kind.outcomes([shop.name])]).toMatchObject([BOOKED, [{ state: 'succeeded' }]])
+  },
+)

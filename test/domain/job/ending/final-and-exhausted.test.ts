@@ -4,6 +4,9 @@ import { memory } from '../../../../tools/memory/store/index.ts'
 import { DOWN, down, Shop } from '../cancel/cancel.cases.ts'
 import { later } from '../family/family.cases.ts'
 import { exhaustedCases, GIVES_UP } from './exhausted.cases.ts'
+import { finalCases } from './final.cases.ts'
+
+describe('a final step', () => finalCases(() => new Shop(memory())))
 
 describe('a job that may give up', () => {
   exhaustedCases(() => new Shop(memory()))

@@ -1,0 +1,12 @@
+/**
+ * The stored reasons of an operation that is parked in place of its compensation (../domain/job/owner/point-of-no-return.ts).
+ *
+ * @module
+ */
+
+export const AFTER_FINAL_STEP = 'it was rejected after a final step, so nothing is compensated'
+export const AFTER_FINAL_CHILD = 'a child has a final step that is done or in doubt, so nothing is compensated'
+
+export function isFinalStepReason(reason: string | null | undefined): boolean {
+  return [AFTER_FINAL_STEP, AFTER_FINAL_CHILD].some((own) => reason?.endsWith(own))
+}
