@@ -9,9 +9,17 @@ import { type Changing, type Decision, type Write } from '../../contracts/store/
 import { REJECTION_POSITION, REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
 import type { JobView, View } from '../../contracts/store/job/job-view.ts'
 import { SIGNALS_MAX, type StoredEnd } from '../../contracts/store/job/signal.ts'
-import { isCancelled } from '../stored/cancel-flag.ts'
+import { FINAL_MARK } from '../stored/marks.ts'
 import { messageName, signalName } from '../stored/wait-names.ts'
-import { hasOutcome, hasWait, isOfDefinedKind, isRejecting, liveJob, stepOf } from './job-facts.ts'
+import {
+  hasOutcome,
+  hasWait,
+  isOfDefinedKind,
+  isSurelyCancelled,
+  isSurelyRejecting,
+  liveJob,
+  stepOf,
+} from './job-facts.ts'
 import { audited, perform } from './perform.ts'
 
 export interface Signal extends StoredEnd {
@@ -66,7 +74,7 @@ export function performSignal<Answer, Tx>(
   decide: (view: View) => Decision<Answer>,
   tx?: Tx,
 ): Promise<Answer | 'busy'> {
-  const steps = [name, signalName(name), REJECTION_STEP, ...more]
+  const steps = [name, signalName(name), REJECTION_STEP, FINAL_MARK, ...more]
   const asked = { steps, withNewestRun: true, withListed: isPayment, ignoresOwner: true }
   const query = { doing: 'sending a signal', id, ...asked, signalsMax: SIGNALS_MAX, savepointToken }
   return perform(jobs, query, decide, { ifVersion: act?.ifVersion, dryRun, tx })
@@ -99,7 +107,7 @@ function answerOf(job: JobView | undefined, { id, name, isPayment }: Signal, new
   const end = stepOf(job, signalName(name))
   if (isPayment === true && hasWait(job, signalName(name)) && job !== undefined) {
     if (job.state === 'succeeded') return 'succeeded'
-    if (job.state === 'rejected' || isRejecting(job)) return 'ended'
+    if (job.state === 'rejected' || isSurelyRejecting(job)) return 'ended'
   }
   if (end !== undefined) return { result: end.result, resultVersion: end.resultVersion }
   const position = stepOf(job, name)?.position
@@ -109,7 +117,7 @@ function answerOf(job: JobView | undefined, { id, name, isPayment }: Signal, new
   // A compensation may still come to a wait of its own.
   const isOver =
     stepOf(job, REJECTION_STEP) === undefined
-      ? isCancelled(job)
+      ? isSurelyCancelled(job)
       : position !== undefined && position < REJECTION_POSITION
   if (isOver || job.state === 'rejected' || isKnownLate(job, name)) return 'ended'
   if (job.signals.count >= SIGNALS_MAX) return 'full'

@@ -11,9 +11,10 @@
 import type { StepRecord } from '../../../contracts/store/job/job-store.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { EffectRefused, isGivenUp } from '../../effect/refused-error.ts'
-import { writeVerdicts } from '../../effect/step-writes.ts'
+import { writeStep, writeVerdicts } from '../../effect/step-writes.ts'
 import { encodeDone } from '../../operation/irreversible-outcome.ts'
 import type { Ending } from '../../operation/work-result.ts'
+import { FINAL_MARK } from '../../stored/marks.ts'
 import { StepHistory } from '../step/history.ts'
 import type { LiveOp } from '../step/op.ts'
 import type { OpRun } from '../step/op-run.ts'
@@ -26,6 +27,7 @@ import {
 } from '../step/rejection-row.ts'
 import { withoutNumber } from '../step/round-names.ts'
 import { StepVerdicts } from './compensation-verdicts.ts'
+import { refuseAfterLateChild, refuseReturn } from './point-of-no-return.ts'
 import { isDeclinedPayment } from './provider-refusal.ts'
 import { belongToSteps, type Judgement } from './uncompensated-steps.ts'
 import { refundUnused } from './unused-payments.ts'
@@ -40,6 +42,8 @@ export interface Rejecting<Tx> {
   /** Rejects after `timeoutMs`, at a stop, and when the lease is lost. */
   readonly inTime: (handle: () => unknown) => Promise<unknown>
   readonly isCancelled: boolean
+  /** An earlier attempt has used up `failuresMax` (./exhaustion.ts). */
+  readonly isExhausted: boolean
   readonly onStored: () => void
   /** Called last, before the outcome is stored. */
   readonly onJudged?: (judgement: Judgement) => unknown
@@ -80,20 +84,21 @@ export async function replayAndReject<Tx>(
   }
   const stored = ending instanceof Rejection ? ending.grounds : undefined
   run.endedBy(thrown?.error ?? run.uncaught)
-  const cause = attempt.isCancelled ? 'cancelled' : causeOf(run)
+  const cause = attempt.isCancelled ? 'cancelled' : attempt.isExhausted ? 'exhausted' : causeOf(run)
   return await compensate(attempt, ending, stored ?? { cause, late: [] })
 }
 
 /**
  * The handler has ended with a rejection.
  *
- * @param mayLeaveOut - It may end without some stored steps, as after an EffectRefused, unless a compensation depends on them.
+ * @param mayLeaveOut - It may end without some stored steps, as after an EffectRefused, unless a compensation or a final step
+ *   depends on them.
  */
 export async function reject<Tx>(attempt: Rejecting<Tx>, ending: Ending, mayLeaveOut: boolean): Promise<Ending> {
-  const { history, compensation, finished } = attempt.run
+  const { history, compensation, finished, port } = attempt.run
   const grounds = { cause: causeOf(attempt.run), late: finished.late() }
   await windDown(attempt)
-  if (!mayLeaveOut || compensation.names.length > 0) history.end()
+  if (!mayLeaveOut || compensation.names.length > 0 || port.held.notes.hasMark(FINAL_MARK)) history.end()
   // A route has made a 4xx of this error, but no provider has said no.
   if (isGivenUp(attempt.run.uncaught)) throw attempt.run.uncaught
   return await compensate(attempt, ending, grounds)
@@ -116,13 +121,17 @@ async function windDown<Tx>({ run, inTime }: Rejecting<Tx>): Promise<void> {
   if (run.suspended !== undefined) throw run.suspended
 }
 
-async function compensate<Tx>(attempt: Rejecting<Tx>, ending: Ending, grounds: Grounds): Promise<Ending> {
+/** The handler has ended, and none of its steps is open. */
+export async function compensate<Tx>(attempt: Rejecting<Tx>, ending: Ending, grounds: Grounds): Promise<Ending> {
   const { compensation, port, finished, settings } = attempt.run
+  const origin = attempt.isCancelled || attempt.isExhausted ? 'outside' : 'own'
+  await refuseReturn(attempt.run, ending instanceof Rejection ? 'stored' : origin)
   const works = ending instanceof Rejection ? ending.works : compensation.names
   compensation.decide(works)
   const verdicts = new StepVerdicts(port, grounds, finished.ended, attempt.rows, compensation.finished)
   const isDecided = (works.length === 0 && settings.refunds === undefined) || ending instanceof Rejection
   const rejection = isDecided ? ending : await decide(attempt, ending, works, grounds)
+  if (!isDecided) await refuseAfterLateChild(attempt.run)
   if (works.length > 0) await runWorks(attempt, works, verdicts)
   // Before `settle`, which would take a payment off the list although its refund is not started yet.
   const payments = await refundUnused(attempt.run, (signal) => verdicts.mayHaveRefunded(signal))
@@ -180,7 +189,9 @@ async function decide<Tx>(
   const done = encodeDone(ending.value, attempt.run.port.resultBytesMax)
   const rejection = new Rejection(done, works, ending.response, grounds)
   const isOfSteps = belongToSteps(works, attempt.run.finished.ended)
-  await attempt.run.store({ ...rejectionRow(rejection), ...(isOfSteps && { verdict: 'settled' }) })
+  const row = { ...rejectionRow(rejection), ...(isOfSteps && { verdict: 'settled' as const }) }
+  // `store` would also keep the step's last error with its message. A replay does not need it, because it stops at that step.
+  await (grounds.cause === 'exhausted' ? writeStep(attempt.run.port, row) : attempt.run.store(row))
   attempt.onStored()
   return rejection
 }
