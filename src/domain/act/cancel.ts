@@ -1,7 +1,7 @@
 /**
  * Cancel: an unfinished operation must end as rejected, after its compensation.
  *
- * The cancel flag is the sign of its version, which only `voidCancel` changes back. Workers and callers take only versions that they know, so one
+ * A cancel negates the operation's version, and only `voidCancel` changes it back. Workers and callers take only versions that they know, so one
  * that cannot compensate never continues the operation.
  *
  * @module

@@ -53,7 +53,7 @@ export function nextAct(situation: Situation): NextAct {
 
 function unboundedAct(situation: Situation): NextAct {
   const { delivery, hasReconcile, isHalted, doubt, keyAlive, keySpoiled } = situation
-  // A repeat would make the call if the first one never arrived.
+  // A repeat would make the unwanted call if the first one never arrived. Without `reconcile` only the repeat can end the doubt.
   if (isHalted === true && doubt && hasReconcile) return 'reconcile'
   const keyed = delivery === 'keyed'
   // A key that only returns its stored failure would be repeated for ever (B86). A key that was applied is kept,

@@ -34,7 +34,10 @@ export type Handler<Tx> = (op: LiveOp<Tx>) => unknown
 /** The outcome to store, or the cause for which the operation is released without one. */
 type Handled = Ending | { readonly cause: unknown }
 
-/** With a list of handlers in `earlier`, the first one that fits the stored steps continues the job. */
+/**
+ * The option `earlier` of a kind may give a version a list of handlers. The first one that fits the stored steps then continues the
+ * job, and `handler` picks it by the index of the run.
+ */
 export async function runHandler<Tx>(attempt: OwnedAttempt<Tx>, handler: Handler<Tx>): Promise<Handled> {
   const runAt = async (index: number) => await new HandlerRun(attempt, await restoreRun(attempt, index)).run(handler)
   const last = handlerCountOf(attempt) - 1
@@ -57,7 +60,7 @@ class HandlerRun<Tx> {
   async run(handler: Handler<Tx>): Promise<Handled> {
     const { run, rejection } = this.#restored
     if (this.#isCancelled && this.#hasPassed && rejection === undefined) throw await goingOn(run)
-    // The outcome of these three is decided. Their handler is only replayed, to learn its compensation.
+    // A cancelled, rejected or exhausted operation has its outcome. Its handler is only replayed, to learn its compensation.
     if (this.#isCancelled) return await this.#cancel(handler)
     if (rejection !== undefined) return await replayAndReject(this.#rejecting(), handler, rejection)
     if (this.#isExhausted)
@@ -112,7 +115,8 @@ class HandlerRun<Tx> {
   #rejectsFor(error: unknown): error is EffectRefused {
     if (!(error instanceof EffectRefused) || this.#hasPassed) return false
     const { run } = this.#restored
-    // Another handler of a list may have caught this refusal and gone on. The rejection then fails with STEP_CHANGED.
+    // An older handler of a list may have caught this refusal, and stored further steps. The rejection notices those and fails with
+    // STEP_CHANGED, so that the older handler is tried. Parking would prevent that.
     const mayBeCaught = handlerCountOf(this.#attempt) > 1 && run.history.unreached !== undefined
     return mayBeCaught || !parksHandler(error, run, this.#attempt.settings)
   }

@@ -118,7 +118,9 @@ export class PollLoop {
     const { claims, polls, reports } = this.#parts
     polls.begin()
     // A claim may skip the old part of the store's index, but a drain must see every job.
-    const taken = await claims.take(request, this.#drains === 0)
+    const mayOverlook = this.#drains === 0
+    // This also starts the claimed jobs (./run-job.ts).
+    const taken = await claims.take(request, mayOverlook)
     reports.storeAnswered(taken.parked)
     if (taken.isQuiet) polls.foundNothing()
     if (this.isDrainedSince(0)) this.#drained.notify()
@@ -179,13 +181,13 @@ export class PollLoop {
   /** @param mayFreeJob - Its end may have made a job due. */
   jobEnded(mayFreeJob: boolean): void {
     const { polls, claims, prefetch, lifecycle } = this.#parts
-    polls.jobEnded()
+    polls.outdate()
     if (claims.isWaiting || ((mayFreeJob || this.#drains > 0) && prefetch.waiting === 0)) lifecycle.wake.notify()
   }
 
   /** The worker has released prefetched jobs, which are due again. */
   jobsGivenBack(): void {
-    this.#parts.polls.jobEnded()
+    this.#parts.polls.outdate()
     this.#parts.lifecycle.wake.notify()
   }
 

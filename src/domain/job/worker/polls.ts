@@ -33,7 +33,8 @@ export class Polls {
     this.#lastMiss = this.#last
   }
 
-  jobEnded(): void {
+  /** A job has ended, or was released. */
+  outdate(): void {
     this.#lastOutdated = this.#last
   }
 
