@@ -11,13 +11,14 @@
 
 import type { ClaimableKind } from '../../contracts/store/job/job-store.ts'
 import { type ClaimLimit, SHARED } from '../../contracts/store/job/limits.ts'
+import { rankOf } from './head-starts.ts'
 import { controlName } from './limits.ts'
 
 /** The part of one defined kind in a claim with a shared limit. */
 export interface Share {
   readonly kind: string
   readonly versions: readonly number[]
-  /** The due time of its first due job, less its head start. */
+  /** The rank of its first due job, less the head start of the kind. */
   readonly sinceMs: number | undefined
 }
 
@@ -28,7 +29,11 @@ export function isShared(name: string): boolean {
 /** The shares in each shared limit of a claim. */
 export function sharesOf(
   kinds: readonly ClaimableKind[],
-  due: readonly { readonly kind: string | null; readonly dueAtMs?: number | null | undefined }[],
+  due: readonly {
+    readonly kind: string | null
+    readonly dueAtMs?: number | null | undefined
+    readonly headStartMs?: number | undefined
+  }[],
 ): Map<ClaimLimit, Share[]> {
   const shares = new Map<ClaimLimit, Share[]>()
   const sharing = kinds.filter(({ limit }) => limit !== undefined && isShared(limit.name))
@@ -36,7 +41,7 @@ export function sharesOf(
     const { limit, headStartMs = 0 } = own[0] as ClaimableKind & { readonly limit: ClaimLimit }
     const firstMs = due
       .filter((job) => controlName(job.kind ?? '') === kind)
-      .reduce((first, { dueAtMs }) => Math.min(first, Number(dueAtMs)), Number.POSITIVE_INFINITY)
+      .reduce((first, job) => Math.min(first, rankOf(Number(job.dueAtMs), job.headStartMs)), Number.POSITIVE_INFINITY)
     const versions = [...new Set(own.map(({ version }) => version))]
     const sinceMs = Number.isFinite(firstMs) ? firstMs - headStartMs : undefined
     shares.set(limit, [...(shares.get(limit) ?? []), { kind, versions, sinceMs }])

@@ -9,9 +9,9 @@
 
 /**
  * One job of each scope that has room, beginning after the scope `last`; then a second one of each, and so on.
- * The function `job_turns` is the same rule for PostgreSQL.
+ * The function `job_next_turns` is the same rule for PostgreSQL.
  *
- * @param due - Those of one scope oldest first.
+ * @param due - Those of one scope in the order of their ranks (./head-starts.ts).
  */
 export function inTurns<Job extends { readonly scope: string }>(
   due: readonly Job[],

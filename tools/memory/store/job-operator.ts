@@ -13,6 +13,7 @@ import {
   type JobSummary,
 } from '../../../src/contracts/store/job/job-store.ts'
 import type { DoubtScan, OverdueKind, Scanned } from '../../../src/contracts/store/job/overdue.ts'
+import { HEAD_START_MAX_MS } from '../../../src/domain/claim/head-starts.ts'
 import { isGivenUp } from '../../../src/domain/job/finish/given-up.ts'
 import { keyInPayload } from '../../../src/domain/job/naming/key-in-payload.ts'
 import { isInDoubt } from '../../../src/domain/stored/call-doubt.ts'
@@ -87,12 +88,14 @@ export class MemoryJobOperator implements Unaccounted {
 
   async moveDoubtAhead({ kind, version, afterMs, overdueMs }: DoubtScan): Promise<Scanned> {
     const { records, locked, now } = this.#table
+    const hasOvertaking = records.jobs().some((job) => job.headStartMs !== undefined && job.dueAtMs !== null)
+    const headStartMs = hasOvertaking ? HEAD_START_MAX_MS : undefined
     for (const job of records.jobs()) {
       const { dueAtMs, steps } = job
       if (job.kind !== kind || job.version !== version || locked.has(job.id)) continue
       const hasDoubt = steps.values().some(({ state, effect }) => isInDoubt(state, effect?.looks))
       if (hasDoubt && dueAtMs !== null && dueAtMs > afterMs && dueAtMs <= now)
-        this.#table.put({ ...job, dueAtMs: Math.min(dueAtMs, now - overdueMs) })
+        this.#table.put({ ...job, headStartMs, dueAtMs: Math.min(dueAtMs, now - overdueMs) })
     }
     return { nowMs: now, cutAtMs: undefined }
   }

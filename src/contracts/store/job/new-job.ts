@@ -31,6 +31,8 @@ export interface NewJob extends OperationIdentity {
   readonly hasLine?: true | undefined
   /** Its kind has `whenCancelled: 'compensate'`. A replacement brings its own value, and the new run of a refused job has none. */
   readonly compensatesEarly?: true | undefined
+  /** Above 0. While it is due, claims count it as so much older. A replacement brings its own value. */
+  readonly headStartMs?: number | undefined
   /** From `OperationStore.withSavepointToken`. */
   readonly savepointToken?: unknown
 }

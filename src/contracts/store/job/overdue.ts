@@ -36,6 +36,9 @@ export interface Overdue {
    * @param mayOverlook - The caller keeps polling, so a kind that is costly to find may be left to a later call.
    */
   overdue(mayOverlook?: boolean): Promise<readonly OverdueKind[]>
-  /** Reads the due jobs of one kind and version, oldest first. Those with a call in doubt then count as due for `overdueMs`. */
+  /**
+   * Reads the due jobs of one kind and version, oldest first. Those with a call in doubt then count as due for `overdueMs`. If any job
+   * has a head start of its own, they also get the longest one.
+   */
   moveDoubtAhead(scan: DoubtScan): Promise<Scanned>
 }

@@ -1,9 +1,18 @@
 import { choice, duration, OptionTable } from '../../../shared/option-table.ts'
 import type { Duration } from '../../../shared/time-values.ts'
+import { HEAD_START_MAX_MS } from '../../claim/head-starts.ts'
 
 export interface StartOptions {
   /** Milliseconds before a worker may start the job. Default 0; 0 to 10 years. */
   readonly delayMs?: number | Duration | undefined
+  /**
+   * Priority: whenever the job is due, it overtakes jobs that became due up to this much earlier. Default 0; 0 to 30 days.
+   *
+   * @remarks
+   * It lasts through retries, waits and redrives, and adds to the kind's `headStartMs`. It shortens no delay. With `limit.perScope` it
+   * orders the jobs of one scope. A start that replaces a job also replaces its head start, and one that returns `exists` does not.
+   */
+  readonly headStartMs?: number | Duration | undefined
   /**
    * If a job with this key exists: `refuse` (default) returns `exists` for the same payload and throws
    * IDEMPOTENCY_KEY_REUSED for another one. `replace` gives the job this payload, version and time, `keepTime` only the
@@ -23,6 +32,7 @@ export interface StartOptions {
 
 export const START_OPTIONS: OptionTable<StartOptions> = /* @__PURE__ */ new OptionTable(() => ({
   delayMs: duration(0, 315_360_000_000, 0),
+  headStartMs: duration(0, HEAD_START_MAX_MS, 0),
   whenExists: choice(['refuse', 'replace', 'keepTime', 'latest'], 'refuse'),
 }))
 
@@ -31,10 +41,17 @@ export interface StartSettings {
   /** When a job that this one replaces is due, milliseconds; null keeps its due time; undefined = nothing is replaced. */
   readonly replaceInMs?: number | null | undefined
   readonly latest: boolean
+  /** As in `NewJob`. */
+  readonly headStartMs?: number | undefined
 }
 
 export function startSettings(options: StartOptions): StartSettings {
-  const { delayMs, whenExists } = START_OPTIONS.read('start', options)
+  const { delayMs, headStartMs, whenExists } = START_OPTIONS.read('start', options)
   const replaceInMs = { refuse: undefined, replace: delayMs, keepTime: null, latest: undefined }
-  return { delayMs, replaceInMs: replaceInMs[whenExists], latest: whenExists === 'latest' }
+  return {
+    delayMs,
+    replaceInMs: replaceInMs[whenExists],
+    latest: whenExists === 'latest',
+    headStartMs: headStartMs || undefined,
+  }
 }

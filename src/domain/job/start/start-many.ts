@@ -103,11 +103,11 @@ function* untilAborted<Job>(jobs: Iterable<Job>, signal: AbortSignal | undefined
   }
 }
 
-/** A job may have a delay of its own. */
+/** A job may have a delay and a head start of its own. */
 function jobAndOptions<Job>(given: Job, options: StartOptions): [Job, StartOptions] {
   if (typeof given !== 'object' || given === null) throw new TypeError(`a job is an object, got ${describe(given)}`)
-  const { delayMs, ...job } = given as StartOptions
-  return [job as Job, delayMs === undefined ? options : { ...options, delayMs }]
+  const { delayMs = options.delayMs, headStartMs = options.headStartMs, ...job } = given as StartOptions
+  return [job as Job, { ...options, delayMs, headStartMs }]
 }
 
 class ManyStarts<Tx, Job> {

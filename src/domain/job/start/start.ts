@@ -238,8 +238,9 @@ function refuse<Tx>(start: Start<Tx>, error: unknown): never {
 }
 
 /** The stored form, with the work that has caused it. */
-function jobOf<Tx>({ engine, wanted, settings, starter, cause, tie }: Start<Tx>): NewJob {
-  const job = newJob(engine, wanted, settings.version)
+function jobOf<Tx>({ engine, wanted, settings, how: { headStartMs }, starter, cause, tie }: Start<Tx>): NewJob {
+  const plain = newJob(engine, wanted, settings.version)
+  const job = headStartMs === undefined ? plain : { ...plain, headStartMs }
   return cause === undefined && tie === undefined ? job : { ...job, ...lineageOf(cause, tie, starter !== undefined) }
 }
 

@@ -50,6 +50,7 @@ export interface JobFields {
   readonly dueAt: Date | null
   /** Its scope while it stands in line (./turns.ts), and empty while it waits for its time. Absent without `limit.perScope`. */
   readonly line?: string | undefined
+  readonly headStartMs?: number | undefined
   /** When the newest step was added. */
   readonly steppedAt: Date | null
   /** Ids of steps whose transaction has passed the fence, and may not have ended (./steps.ts). */
@@ -87,6 +88,9 @@ export const HAS_DUE_TIME = { 'job.dueAt': { $type: 'date' } } as const
 /** A query needs this filter to use the index `line`. */
 const HAS_LINE = { 'job.line': { $type: 'string' }, 'job.dueAt': { $type: 'date' } } as const
 
+/** A query needs this filter to use the index `headStart`. */
+export const HAS_HEAD_START = { 'job.headStartMs': { $gt: 0 }, ...HAS_DUE_TIME } as const
+
 /** The branches of an `$or`. */
 export const HAS_FAILED = [{ 'job.failures': { $gt: 0 } }, { 'job.claims': { $gt: 2 } }] as const
 
@@ -103,6 +107,11 @@ export const JOBS: CollectionDeclaration<OperationDocument<JobFields>> = {
       name: 'line',
       key: { 'job.kind': 1, 'job.version': 1, 'job.line': 1, 'job.dueAt': 1 },
       partialFilterExpression: HAS_LINE,
+    },
+    {
+      name: 'headStart',
+      key: { 'job.kind': 1, 'job.version': 1, 'job.line': 1, 'job.headStartMs': -1, 'job.dueAt': 1 },
+      partialFilterExpression: HAS_HEAD_START,
     },
     {
       name: 'unfinished',

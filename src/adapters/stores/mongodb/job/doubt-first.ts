@@ -6,9 +6,12 @@
 
 import { LOOKS_PROVEN } from '../../../../contracts/store/job/job-store.ts'
 import type { DoubtScan, Scanned } from '../../../../contracts/store/job/overdue.ts'
+import { HEAD_START_MAX_MS } from '../../../../domain/claim/head-starts.ts'
 import { literal } from '../connection/expressions.ts'
 import type { JobRecords } from './document-access.ts'
 import { HAS_DUE_TIME, JOBS, type JobDocument, STEPS } from './documents.ts'
+import { hasHeadStarts } from './head-starts.ts'
+import { jobFields } from './update-expressions.ts'
 
 const DOING = 'moving jobs in doubt ahead'
 const IN_DOUBT = [{ state: 'unknown' }, { state: 'intended', 'effect.looks': { $lt: LOOKS_PROVEN } }]
@@ -32,7 +35,12 @@ export async function moveDoubtAhead(records: JobRecords, scan: DoubtScan): Prom
       .toArray(),
   )
   const at = new Date(now.getTime() - scan.overdueMs)
+  const isOvertaken = calls.length > 0 && (await hasHeadStarts(database))
+  const moved = {
+    'job.dueAt': { $min: ['$job.dueAt', literal(at)] },
+    ...(isOvertaken && jobFields({ headStartMs: HEAD_START_MAX_MS })),
+  }
   for (const id of new Set(calls.map(({ operation }) => operation)))
-    await records.update(DOING, id, { 'job.dueAt': { $gt: at, $lte: now } }, { 'job.dueAt': literal(at) })
+    await records.update(DOING, id, { 'job.dueAt': { $lte: now, ...(!isOvertaken && { $gt: at }) } }, moved)
   return { nowMs: now.getTime(), cutAtMs: cutAt?.getTime() }
 }

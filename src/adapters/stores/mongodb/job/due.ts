@@ -13,6 +13,7 @@ import type {
 } from '../../../../contracts/store/job/job-store.ts'
 import type { ClaimLimit } from '../../../../contracts/store/job/limits.ts'
 import type { OverdueKind } from '../../../../contracts/store/job/overdue.ts'
+import { rankOf } from '../../../../domain/claim/head-starts.ts'
 import { controlName, nextLook, PLACE_MS, TURN_MIN_MS } from '../../../../domain/claim/limits.ts'
 import { sharesOf, waitsForTurn } from '../../../../domain/claim/shares.ts'
 import { isSuspect } from '../../../../domain/claim/suspects.ts'
@@ -21,6 +22,7 @@ import { msUntil } from '../connection/expressions.ts'
 import type { Document } from '../driver-types.ts'
 import type { JobRecords } from './document-access.ts'
 import { HAS_DUE_TIME, JOBS } from './documents.ts'
+import { MongoHeadStarts } from './head-starts.ts'
 import type { MongoLeases } from './leases.ts'
 import type { LimitUse, MongoLimits } from './limits.ts'
 import { isHeld, isUnfinished, type ReadJob } from './rows.ts'
@@ -44,6 +46,7 @@ interface Candidate {
   /** Absent if scopes take turns. */
   readonly dueAtMs?: number
   readonly headStartMs?: number | undefined
+  readonly kindsHeadStartMs?: number | undefined
   /** Set if its kind has a limit and a due job. */
   readonly use?: LimitUse | undefined
 }
@@ -56,6 +59,7 @@ export class MongoDueJobs {
   readonly #leases: MongoLeases
   readonly #limits: MongoLimits
   readonly #turns: MongoTurns
+  readonly #headStarts: MongoHeadStarts
   /** Jobs that an open transaction held, in the order in which they are looked at again. */
   readonly #locked: Set<string> = new Set()
 
@@ -63,7 +67,9 @@ export class MongoDueJobs {
     this.#limits = limits
     this.#records = records
     this.#leases = leases
-    this.#turns = new MongoTurns(records.database, { ids: this.#locked, note: (ids) => this.#noteLocked(ids) })
+    this.#headStarts = new MongoHeadStarts(records.database)
+    const locked = { ids: this.#locked, note: (ids: readonly string[]) => this.#noteLocked(ids) }
+    this.#turns = new MongoTurns(records.database, locked, this.#headStarts)
   }
 
   async claimDue(kinds: readonly ClaimableKind[], limit: number, options?: DueOptions): Promise<DueJobs> {
@@ -147,8 +153,9 @@ export class MongoDueJobs {
   async #ofGroup(kinds: readonly ClaimableKind[], wanted: number, uses: Uses): Promise<Candidate[]> {
     if (kinds[0] === undefined) return []
     const $or = kinds.map(({ kind, version }) => ({ 'job.kind': kind, 'job.version': version, ...HAS_DUE_TIME }))
-    const filter = { $or, ...(this.#locked.size > 0 && { _id: { $nin: [...this.#locked] } }) }
-    const found = await this.#first(filter, { 'job.dueAt': 1 }, wanted * CANDIDATES_EACH + 1)
+    const unlocked = this.#locked.size === 0 ? {} : { _id: { $nin: [...this.#locked] } }
+    const count = wanted * CANDIDATES_EACH + 1
+    const found = await this.#first({ $or, ...unlocked }, { 'job.dueAt': 1 }, count)
     // An idle worker reads no control.
     if (found.every(({ dueInMs }) => dueInMs > 0)) return found
     const paused = await this.#limits.paused()
@@ -157,15 +164,33 @@ export class MongoDueJobs {
     const { limit, leaseMs, headStartMs } = kinds[0]
     const use = limit && (await uses.getOrInsertComputed(limit, () => this.#limits.use(limit, leaseMs)))
     const hasTurns = use?.limit.perScope !== undefined && use.allowance.room > 0
-    const next = hasTurns ? await this.#inTurns(kinds, use, Math.max(wanted, 1)) : found
-    return next.map((candidate) => Object.assign(candidate, { headStartMs, use }))
+    const next = hasTurns
+      ? await this.#inTurns(kinds, use, Math.max(wanted, 1))
+      : [...found, ...(await this.#overtaking(kinds, found, count, unlocked))]
+    return next.map((candidate) => Object.assign(candidate, { kindsHeadStartMs: headStartMs, use }))
+  }
+
+  /** The due jobs with a head start that are not among the oldest ones. Only a backlog can hide such a job. */
+  async #overtaking(
+    kinds: readonly ClaimableKind[],
+    oldest: readonly Candidate[],
+    count: number,
+    unlocked: Document,
+  ): Promise<Candidate[]> {
+    const last = oldest[count - 1]
+    if (last === undefined || last.dueInMs > 0) return []
+    const nowMs = Number(last.dueAtMs) - last.dueInMs
+    return (await this.#headStarts.due(kinds, [null], count, new Date(nowMs), unlocked))
+      .filter(({ _id }) => oldest.every((job) => job._id !== _id))
+      .map(({ dueAt, ...job }) => ({ ...job, dueAtMs: Number(dueAt), dueInMs: Number(dueAt) - nowMs }))
   }
 
   /** They keep their order, and compete with other kinds as the oldest of them. The last one only stands for the next claim. */
   async #inTurns(kinds: readonly ClaimableKind[], use: LimitUse, count: number): Promise<Candidate[]> {
     const { jobs, hasMore } = await this.#turns.next(kinds, use, count)
     if (jobs.length === 0) await use.pass()
-    const dueInMs = Math.min(...jobs.map(({ dueAt }) => Number(dueAt))) - Number(use.control.now)
+    const dueInMs =
+      Math.min(...jobs.map(({ dueAt, headStartMs }) => rankOf(Number(dueAt), headStartMs))) - Number(use.control.now)
     const later = { _id: '', kind: '', version: 0, dueInMs: hasMore || jobs.length > 0 ? TURN_MIN_MS : PLACE_MS }
     return [...jobs.map(({ _id, kind, version }) => ({ _id, kind, version, dueInMs })), later]
   }
@@ -177,6 +202,7 @@ export class MongoDueJobs {
       version: '$job.version',
       dueInMs: msUntil('$job.dueAt'),
       dueAtMs: { $toDouble: '$job.dueAt' },
+      headStartMs: '$job.headStartMs',
     }
     return database.run('looking for jobs that are due', () =>
       database.collection(JOBS).find<Candidate>(filter, { sort, limit, projection, hint: 'due' }).toArray(),
@@ -261,8 +287,8 @@ export class MongoDueJobs {
   }
 }
 
-function placeOf({ dueInMs, headStartMs = 0 }: Candidate): number {
-  return dueInMs - headStartMs
+function placeOf({ dueInMs, headStartMs, kindsHeadStartMs = 0 }: Candidate): number {
+  return rankOf(dueInMs, headStartMs) - kindsHeadStartMs
 }
 
 /** Removes and returns the first candidates for which their limits have room. */

@@ -8,11 +8,13 @@
  */
 
 import type { ClaimableKind } from '../../../../contracts/store/job/job-store.ts'
+import { rankOf } from '../../../../domain/claim/head-starts.ts'
 import { countByScope, inTurns } from '../../../../domain/claim/turns.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import type { Document } from '../driver-types.ts'
 import { unlessExpired } from './document-access.ts'
 import { JOBS } from './documents.ts'
+import { type MongoHeadStarts, QUEUED_JOB, type QueuedJob } from './head-starts.ts'
 import { heldScopes } from './holds.ts'
 import type { LimitUse } from './limits.ts'
 
@@ -25,15 +27,6 @@ const COMMIT_MS = 5_000
 const OLDEST = 10
 const LOCK_WAIT_MS = 500
 
-export interface LinedJob {
-  readonly _id: string
-  readonly kind: string
-  readonly version: number
-  readonly scope: string
-  readonly line?: string | undefined
-  readonly dueAt: Date
-}
-
 /** The jobs that open transactions hold (./due.ts). */
 interface Locked {
   readonly ids: ReadonlySet<string>
@@ -43,10 +36,12 @@ interface Locked {
 export class MongoTurns {
   readonly #database: MongoDatabase
   readonly #locked: Locked
+  readonly #headStarts: MongoHeadStarts
   /** By kind. This process has put all jobs in line that were due before. */
   readonly #linedUntil = new Map<string, Date>()
 
-  constructor(database: MongoDatabase, locked: Locked) {
+  constructor(database: MongoDatabase, locked: Locked, headStarts: MongoHeadStarts) {
+    this.#headStarts = headStarts
     this.#database = database
     this.#locked = locked
   }
@@ -56,7 +51,7 @@ export class MongoTurns {
     kinds: readonly ClaimableKind[],
     { limit, control }: LimitUse,
     count: number,
-  ): Promise<{ readonly jobs: LinedJob[]; readonly hasMore: boolean }> {
+  ): Promise<{ readonly jobs: QueuedJob[]; readonly hasMore: boolean }> {
     const { now, running = [], lastScope = '' } = control
     const [hasMore, held] = await Promise.all([
       this.#lineUp(kinds, limit.name, now),
@@ -66,7 +61,7 @@ export class MongoTurns {
     const roomOf = (scope: string) => (limit.perScope ?? 0) - (counts.get(scope) ?? 0)
     const $nin = [...held, ...[...counts.keys()].filter((scope) => roomOf(scope) <= 0)]
     const mayBegin = { 'job.behind': { $nin: running.map(({ id }) => id) } }
-    const heads: LinedJob[] = []
+    const heads: QueuedJob[] = []
     for (const lap of [{ $gt: lastScope }, { $gt: '', $lte: lastScope }]) {
       for (let { $gt } = lap; countByScope(heads).size < count;) {
         const page = await this.#find(kinds, 'line', count, { $lte: now }, { ...lap, $gt, $nin }, mayBegin)
@@ -75,7 +70,16 @@ export class MongoTurns {
         $gt = page.at(-1)?.scope ?? ''
       }
     }
-    return { jobs: inTurns(heads, lastScope, roomOf).slice(0, count), hasMore }
+    const scopes = [...countByScope(heads).keys()].slice(0, count)
+    const early = await this.#headStarts.due(kinds, scopes, count, now, { ...mayBegin, ...this.#unlocked })
+    const rank = ({ dueAt, headStartMs }: QueuedJob) => rankOf(Number(dueAt), headStartMs)
+    const due = [...new Map([...heads, ...early].map((job) => [job._id, job])).values()]
+    due.sort((one, other) => rank(one) - rank(other))
+    return { jobs: inTurns(due, lastScope, roomOf).slice(0, count), hasMore }
+  }
+
+  get #unlocked(): Document {
+    return this.#locked.ids.size === 0 ? {} : { _id: { $nin: [...this.#locked.ids] } }
   }
 
   /** Also takes the jobs that were started without the option. No index has those, so it reads each job once that has waited. */
@@ -94,7 +98,7 @@ export class MongoTurns {
   }
 
   /** One millisecond has many jobs, so a page ends with all jobs of its last one. */
-  async #unread(kinds: readonly ClaimableKind[], after: Date, until: Date): Promise<LinedJob[]> {
+  async #unread(kinds: readonly ClaimableKind[], after: Date, until: Date): Promise<QueuedJob[]> {
     const page = await this.#find(kinds, 'due', LINED_MAX, { $gt: after, $lte: until })
     const last = page[LINED_MAX - 1]
     return last === undefined ? page : [...page, ...(await this.#find(kinds, 'due', 0, { $eq: last.dueAt }))]
@@ -120,15 +124,14 @@ export class MongoTurns {
     dueAt: Document,
     line?: Document,
     more?: Document,
-  ): Promise<LinedJob[]> {
+  ): Promise<QueuedJob[]> {
     const database = this.#database
     const when = { 'job.dueAt': { $type: 'date', ...dueAt }, ...(line && { 'job.line': { $type: 'string', ...line } }) }
     const $or = kinds.map(({ kind, version }) => ({ 'job.kind': kind, 'job.version': version, ...when }))
-    const filter = { $or, ...more, ...(this.#locked.ids.size > 0 && { _id: { $nin: [...this.#locked.ids] } }) }
+    const filter = { $or, ...more, ...this.#unlocked }
     const sort = { ...(line && { 'job.line': 1 }), 'job.dueAt': 1 }
-    const projection = { kind: '$job.kind', version: '$job.version', scope: 1, line: '$job.line', dueAt: '$job.dueAt' }
     return database.run(DOING, () =>
-      database.collection(JOBS).find<LinedJob>(filter, { sort, limit, projection, hint }).toArray(),
+      database.collection(JOBS).find<QueuedJob>(filter, { sort, limit, projection: QUEUED_JOB, hint }).toArray(),
     )
   }
 }

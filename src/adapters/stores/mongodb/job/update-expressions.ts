@@ -67,6 +67,7 @@ export function newJobFields(
       ...(job.family !== undefined && { family: literals({ ...job.family }) }),
       ...(job.hasLine === true && literals({ line: dueInMs === 0 ? scope : '' })),
       ...(job.compensatesEarly === true && literals({ compensatesEarly: true })),
+      ...(job.headStartMs !== undefined && literals({ headStartMs: job.headStartMs })),
       createdAt: NOW,
       leaseUntil: leaseMs === undefined ? null : fromNow(leaseMs),
       dueAt: kind === null ? null : fromNow(dueInMs),
@@ -88,6 +89,7 @@ export function replacedBy(job: NewJob, delayMs: number | null): Document {
     ...(delayMs !== null && dueIn(delayMs)),
     ...(job.hasLine === true && jobFields({ line: delayMs === 0 ? job.scope : '' })),
     'job.compensatesEarly': job.compensatesEarly ?? '$$REMOVE',
+    'job.headStartMs': job.headStartMs ?? '$$REMOVE',
     ...happened('replaced'),
   }
 }

@@ -186,10 +186,11 @@ as $function$
 begin
   insert into :schema.operation (id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope,
     outcome_version, expires_at, fence, due_at, claims, failures, kind, kind_version, payload, member_digests, trace, started_by,
-    retention_ms, causes, parent, parent_start_ms)
+    retention_ms, causes, parent, parent_start_ms, head_start_ms)
   values (p_run, pg_catalog.gen_random_uuid(), 'processing', p_job.fingerprint_mode, p_job.fingerprint_key, p_job.fingerprint,
     p_job.scope, 0, 'infinity', 0, pg_catalog.clock_timestamp(), 0, 0, p_job.kind, p_job.kind_version, p_job.payload,
-    p_job.member_digests, p_job.trace, p_job.started_by, p_job.retention_ms, p_job.causes, p_job.parent, p_job.parent_start_ms);
+    p_job.member_digests, p_job.trace, p_job.started_by, p_job.retention_ms, p_job.causes, p_job.parent, p_job.parent_start_ms,
+    p_job.head_start_ms);
   update :schema.operation set rerun = p_run, expires_at = pg_catalog.clock_timestamp() + (expires_at - refused_at) where id = p_job.id;
   perform :schema.job_unlist(p_job.id, null, null);
   insert into :schema.job_latest (series, job) values (p_series, p_run) on conflict (series) do update set job = excluded.job;

@@ -1,7 +1,7 @@
 -- A worker's claim of due jobs.
 
--- Claims p_limit due jobs, oldest first or in the turns of their scopes, and then up to p_ahead of the following ones without
--- counting the claim (src/domain/claim/prefetch.ts). Looks for the lease of an earlier run only if the job has one.
+-- Claims p_limit due jobs, oldest first with their head starts or in the turns of their scopes, and then up to p_ahead of the following
+-- ones without counting the claim (src/domain/claim/prefetch.ts). Looks for the lease of an earlier run only if the job has one.
 -- Returns a row for each claimed or parked job, and a last row without a job.
 -- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the searches for the next one have read.
 -- The arguments from p_limited on describe the limits, and p_limit_of has the place in them for each of p_kind. A limit whose
@@ -57,6 +57,12 @@ declare
   v_turn_ids uuid[];
   v_turn_places integer[];
   v_turn_lines bigint[];
+  -- The first jobs with a head start of their own, their places in p_kind, and their ranks.
+  v_early_ids uuid[];
+  v_early_places integer[];
+  v_early_ranks timestamptz[];
+  v_early_behind uuid[];
+  v_ahead_until timestamptz := v_now;
   v_index regclass := pg_catalog.to_regclass(pg_catalog.pg_typeof(r_job)::text || '_due');
 begin
   if pg_catalog.current_setting('transaction_read_only') = 'on' then
@@ -64,12 +70,20 @@ begin
   end if;
   -- One statement, because an idle poll pays for each.
   select array(select name from :schema.control where part = 'kind' and paused_until > v_now) as paused,
-    :schema.sees_records(), :schema.replan_if_grown(pg_catalog.pg_typeof(r_job)::text::regclass)
+    :schema.sees_records(), :schema.replan_if_grown(pg_catalog.pg_typeof(r_job)::text::regclass),
+    :schema.job_has_overtaking(p_floor) as has_overtaking
   into v_checked;
   r_has_spared := false;
   foreach v_name in array v_checked.paused loop
     p_kind := pg_catalog.array_replace(pg_catalog.array_replace(p_kind, v_name, null), 'finish:' || v_name, null);
   end loop;
+  if v_checked.has_overtaking then
+    select pg_catalog.array_agg(r_id), pg_catalog.array_agg(place), pg_catalog.array_agg(r_rank), pg_catalog.array_agg(r_behind)
+    into v_early_ids, v_early_places, v_early_ranks, v_early_behind
+    from unnest(p_kind, p_version) with ordinality as sent (kind, version, place)
+    cross join lateral :schema.job_overtaking(sent.kind, sent.version, 0, v_among + 1, p_floor, v_now)
+    where p_per_scope[p_limit_of[place]] is null;
+  end if;
   for v_of in 1 .. coalesce(pg_catalog.cardinality(p_limited), 0) loop
     v_entries := v_entries - pg_catalog.pg_stat_get_xact_tuples_returned(v_index);
     select pg_catalog.min(oldest.due_at), pg_catalog.array_agg(place) filter (where oldest.due_at <= v_now),
@@ -87,6 +101,10 @@ begin
     v_opens_at[v_of] := v_due_at;
     -- An idle worker locks nothing.
     continue when v_places is null;
+    if v_early_ids is not null then
+      select least(v_first_at, pg_catalog.min(rank - p_head_start_ms[place] * interval '1 millisecond')) into v_first_at
+      from unnest(v_early_places, v_early_ranks) as early (place, rank) where p_limit_of[place] = v_of;
+    end if;
     -- With a rival, this is `allowanceAfterRival` of src/domain/claim/limits.ts.
     v_has_rival := pg_catalog.starts_with(p_limited[v_of], 'limit:') and :schema.job_has_rival(p_limited[v_of], p_kind, v_first_at, v_now);
     v_delay := v_has_rival::integer * interval '50 milliseconds';
@@ -99,8 +117,8 @@ begin
     v_ids_of := v_ids_of || pg_catalog.array_fill(v_of, array[pg_catalog.cardinality(v_allowed.r_running)]);
     continue when p_per_scope[v_of] is null;
     -- A claim of no job only asks whether a job is due. It needs one candidate for that.
-    v_turns := :schema.job_turns(p_limited[v_of], p_kind, p_version, v_places, p_per_scope[v_of], v_allowed.r_lines,
-      greatest(least(p_limit, v_allowed.r_room), 1), p_floor, v_now);
+    v_turns := :schema.job_next_turns(p_limited[v_of], p_kind, p_version, v_places, p_per_scope[v_of], v_allowed.r_lines,
+      greatest(least(p_limit, v_allowed.r_room), 1), v_checked.has_overtaking, p_floor, v_now);
     v_used[v_of] := 0;
     v_last_line[v_of] := v_turns.r_last_line;
     v_lined_until[v_of] := v_turns.r_lined_until;
@@ -129,6 +147,11 @@ begin
       select id, v_since[p_limit_of[place]], null, place, line, turn
       from unnest(v_turn_ids, v_turn_places, v_turn_lines) with ordinality as turns (id, place, line, turn)
       where v_turn_ids is not null
+      union all
+      -- Such a job may also be among the oldest ones. After its claim it is no longer due, so the loop takes it once.
+      select id, rank, behind, place, null, null
+      from unnest(v_early_ids, v_early_ranks, v_early_behind, v_early_places) as early (id, rank, behind, place)
+      where v_early_ids is not null
     ) next
     order by coalesce(due_at - p_head_start_ms[place] * interval '1 millisecond', due_at), turn
     -- The backlog of a limited kind must not hide the other kinds.
@@ -186,11 +209,19 @@ begin
     return next;
   end loop;
   if p_ahead > 0 and v_taken = p_limit then
+    -- Prefetched jobs would take every slot before a job with a head start, so they end at its rank.
+    if v_checked.has_overtaking then
+      select least(v_now, pg_catalog.min(least(r_rank, v_since[p_limit_of[place]]) - coalesce(p_head_start_ms[place], 0) * interval '1 millisecond'))
+      into v_ahead_until
+      from unnest(p_kind, p_version) with ordinality as sent (kind, version, place)
+      left join lateral :schema.job_overtaking(sent.kind, sent.version, 0, 1, p_floor, v_now) on true
+      where v_room[p_limit_of[place]] is distinct from 0;
+    end if;
     return query
     select *, null::timestamptz, null::boolean, null::bigint, null::timestamptz, null::timestamptz
     from :schema.job_claim_ahead(
       array(select case when v_room[p_limit_of[place]] is distinct from 0 then kind end from unnest(p_kind) with ordinality sent (kind, place)),
-      p_version, p_lease_ms, p_may_ahead, p_head_start_ms, p_ahead, p_ahead_bytes_max, p_floor, v_now);
+      p_version, p_lease_ms, p_may_ahead, p_head_start_ms, p_ahead, p_ahead_bytes_max, p_floor, v_ahead_until);
   end if;
   r_job := null;
   for v_of in 1 .. coalesce(pg_catalog.cardinality(p_limited), 0) loop

@@ -84,19 +84,31 @@ begin
 end
 $function$;
 
--- Passes the answer of a start on, and gives the job that it has stored its line (./turns.functions.sql) and its early compensation.
+-- Passes the answer of a start on, and gives the job that it has stored its line (./turns.functions.sql), its early compensation and
+-- its head start.
+create or replace function :schema.job_keep_options(p_answer text, p_id uuid, p_token uuid, p_has_line boolean,
+    p_compensates_early boolean, p_head_start_ms bigint)
+  returns text
+  language plpgsql
+as $function$
+begin
+  if (p_has_line or p_compensates_early or p_head_start_ms is not null) and p_answer in ('stored', 'started', 'replaced') then
+    update :schema.operation set compensates_early = p_compensates_early, head_start_ms = p_head_start_ms,
+        lined_at = case when p_has_line then case when due_at <= pg_catalog.clock_timestamp() then due_at else '-infinity' end end
+      where id = any(array[p_id, (select job from :schema.job_latest where series = p_id)]) and token = p_token;
+  end if;
+  return p_answer;
+end
+$function$;
+
+-- The form that release 0.7.0 calls.
 create or replace function :schema.job_keep_options(p_answer text, p_id uuid, p_token uuid, p_has_line boolean,
     p_compensates_early boolean)
   returns text
   language plpgsql
 as $function$
 begin
-  if (p_has_line or p_compensates_early) and p_answer in ('stored', 'started', 'replaced') then
-    update :schema.operation set compensates_early = p_compensates_early,
-        lined_at = case when p_has_line then case when due_at <= pg_catalog.clock_timestamp() then due_at else '-infinity' end end
-      where id = any(array[p_id, (select job from :schema.job_latest where series = p_id)]) and token = p_token;
-  end if;
-  return p_answer;
+  return :schema.job_keep_options(p_answer, p_id, p_token, p_has_line, p_compensates_early, null);
 end
 $function$;
 
@@ -128,7 +140,8 @@ begin
   end if;
   update :schema.operation set token = p_token, fingerprint_mode = p_fingerprint_mode,
       fingerprint_key = p_fingerprint_key, fingerprint = p_fingerprint, kind_version = p_version, payload = p_payload,
-      due_at = coalesce(pg_catalog.clock_timestamp() + p_delay_ms * interval '1 millisecond', due_at), compensates_early = null
+      due_at = coalesce(pg_catalog.clock_timestamp() + p_delay_ms * interval '1 millisecond', due_at), compensates_early = null,
+      head_start_ms = null
     where id = p_id;
   insert into :schema.job_event (operation_id, fence, event) values (p_id, 0, 'replaced');
   return 'replaced';
@@ -169,7 +182,7 @@ begin
   if v_job.state = 'processing' and v_job.fence = 0 and v_job.kind_version > 0 then
     update :schema.operation set token = p_token, fingerprint_mode = p_fingerprint_mode,
         fingerprint_key = p_fingerprint_key, fingerprint = p_fingerprint, kind_version = p_version, payload = p_payload,
-        due_at = v_due_at, compensates_early = null
+        due_at = v_due_at, compensates_early = null, head_start_ms = null
       where id = v_job.id;
     insert into :schema.job_event (operation_id, fence, event) values (v_job.id, 0, 'replaced');
     return 'replaced';

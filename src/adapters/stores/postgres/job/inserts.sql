@@ -127,21 +127,22 @@ returning 's' as flags, pg_catalog.json_build_object(id, pg_catalog.floor(extrac
 
 -- name: job.insert_caused
 -- columns: flags
--- Jobs that work starts outside its transaction. Returns a letter for each row: s = stored, b = busy, e = exists.
+-- Jobs that work starts outside its transaction, and those with a head start. Returns a letter for each row: s = stored, b = busy,
+-- e = exists.
 select pg_catalog.string_agg(pg_catalog.left(:schema.job_keep_options(:schema.job_enqueue(
   pg_catalog.pg_current_xact_id()::text, id, key_lock, token, mode, key_id, fingerprint, scope, kind, version, payload, due_in_ms,
   member_digests, trace, started_by, retention_ms, causes, parent, parent_start_ms
-), id, token, has_line, compensates_early), 1), '' order by place) as flags
+), id, token, has_line, compensates_early, head_start_ms), 1), '' order by place) as flags
 from unnest(
   (select :id::uuid[]), (select :keyLock::bigint[]), (select :token::uuid[]),
   (select :mode:: :schema.operation_fingerprint_mode[]), (select :keyId::text[]), (select :fingerprint::bytea[]),
   (select :scope::text[]), (select :kind::text[]), (select :version::integer[]), (select :payload::text[]),
   (select :dueInMs::bigint[]), (select :memberDigests::bytea[]), (select :trace::text[]), (select :startedBy::text[]),
   (select :retentionMs::bigint[]), (select :hasLine::boolean[]), (select :compensatesEarly::boolean[]),
-  (select :causes::text[]), (select :parent::uuid[]), (select :parentStartMs::bigint[])
+  (select :causes::text[]), (select :parent::uuid[]), (select :parentStartMs::bigint[]), (select :headStartMs::bigint[])
 ) with ordinality
   as sent (id, key_lock, token, mode, key_id, fingerprint, scope, kind, version, payload, due_in_ms, member_digests, trace,
-    started_by, retention_ms, has_line, compensates_early, causes, parent, parent_start_ms, place)
+    started_by, retention_ms, has_line, compensates_early, causes, parent, parent_start_ms, head_start_ms, place)
 where :schema.sees_records();
 
 -- name: job.remove_expired

@@ -55,7 +55,7 @@ export class JobInserts<C extends PgClient> {
     })
   }
 
-  /** A statement of its own, so that other inserts do not pay for the columns of a family. */
+  /** A statement of its own, so that other inserts do not pay for the columns of a family or a head start. */
   insertCaused(job: CausedValues): Promise<InsertAnswer> {
     return this.#caused.add(job)
   }

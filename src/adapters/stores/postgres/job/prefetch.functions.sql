@@ -106,7 +106,15 @@ as $function$
 declare
   v_now timestamptz := pg_catalog.clock_timestamp();
   v_until timestamptz := v_now + p_lease_ms * interval '1 millisecond';
+  v_early tid[] := '{}';
 begin
+  if :schema.job_has_overtaking(p_floor) then
+    v_early := array(
+      select r_row from :schema.job_overtaking(p_kind, p_version, 0, p_limit, p_floor, v_now)
+      where r_rank < (
+        select due_at from :schema.operation
+        where kind = p_kind and kind_version = p_version and due_at between p_floor and v_now order by due_at limit 1));
+  end if;
   -- The update does not see a row that has changed since this statement began, and leaves it to the next claim.
   return query
   update :schema.operation job
@@ -114,10 +122,12 @@ begin
   where job.ctid = any(array(
     select free.ctid
     from (
-      select ctid from :schema.operation
-      where kind = p_kind and kind_version = p_version and due_at between p_floor and v_now
-      -- Other workers may have locked the oldest jobs.
-      order by due_at limit p_limit + 2000
+      select pg_catalog.unnest(v_early) as ctid
+      union all (
+        select ctid from :schema.operation
+        where kind = p_kind and kind_version = p_version and due_at between p_floor and v_now and ctid <> all(v_early)
+        -- Other workers may have locked the oldest jobs.
+        order by due_at limit p_limit + 2000)
     ) oldest
     cross join lateral (
       select one.ctid from :schema.operation one

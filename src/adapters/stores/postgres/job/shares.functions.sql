@@ -33,10 +33,12 @@ begin
   end if;
   for v_share in
     select pg_catalog.replace(p_kind[place], 'finish:', '') as kind, pg_catalog.array_agg(distinct p_version[place]) as versions,
-      pg_catalog.min((
+      pg_catalog.min(least((
         select job.due_at from :schema.operation job
         where job.kind = p_kind[place] and job.kind_version = p_version[place] and job.due_at between p_floor and p_now
         order by job.due_at limit 1
+      ), case when (select :schema.job_has_overtaking(p_floor))
+        then (select r_rank from :schema.job_overtaking(p_kind[place], p_version[place], 0, 1, p_floor, p_now)) end
       ) - p_head_start_ms[place] * interval '1 millisecond') as since
     from pg_catalog.unnest(p_places) place
     where p_kind[place] is not null

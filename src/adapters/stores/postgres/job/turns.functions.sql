@@ -1,10 +1,10 @@
 -- The turns that the scopes of a kind take.
 
 -- `inTurns` of src/domain/claim/turns.ts: the next p_limit jobs of the kinds and versions at p_places. The caller has
--- locked the control, and p_taken has the line of each running job. r_since is the oldest due time among the jobs, and r_has_more
+-- locked the control, and p_taken has the line of each running job. r_since is the first rank among the jobs, and r_has_more
 -- is that of job_line_up. Without a job, r_last_line is the line up to which it has looked.
-create or replace function :schema.job_turns(p_name text, p_kind text[], p_version integer[],
-    p_places integer[], p_per_scope integer, p_taken bigint[], p_limit integer, p_floor timestamptz,
+create or replace function :schema.job_next_turns(p_name text, p_kind text[], p_version integer[],
+    p_places integer[], p_per_scope integer, p_taken bigint[], p_limit integer, p_has_overtaking boolean, p_floor timestamptz,
     p_now timestamptz, out r_ids uuid[], out r_places integer[], out r_lines bigint[], out r_since timestamptz,
     out r_last_line bigint, out r_lined_until timestamptz, out r_has_more boolean)
   returns record
@@ -55,12 +55,20 @@ begin
       select oldest.*, place, pg_catalog.row_number() over (order by oldest.due_at) as round
       from pg_catalog.unnest(p_places) place
       cross join lateral (
-        select job.id, job.due_at from :schema.operation job
-        where job.kind = p_kind[place] and job.kind_version = p_version[place] and job.lined_at is not null and job.due_at is not null
-          and :schema.job_line(job.scope, job.lined_at = job.due_at) = line and pg_catalog.timezone('UTC', job.due_at) between v_from and v_to
-          and (job.behind is null
-            or (select earlier.lease_until > p_now from :schema.operation earlier where earlier.id = job.behind) is not true)
-        order by pg_catalog.timezone('UTC', job.due_at) limit room
+        select id, due_at from (
+          select job.id, job.due_at, job.head_start_ms from :schema.operation job
+          where job.kind = p_kind[place] and job.kind_version = p_version[place] and job.lined_at is not null and job.due_at is not null
+            and :schema.job_line(job.scope, job.lined_at = job.due_at) = line and pg_catalog.timezone('UTC', job.due_at) between v_from and v_to
+            and (job.behind is null
+              or (select earlier.lease_until > p_now from :schema.operation earlier where earlier.id = job.behind) is not true)
+          order by pg_catalog.timezone('UTC', job.due_at) limit room
+        ) lined
+        where head_start_ms is null or not p_has_overtaking
+        union all
+        -- Each running job may have a newer run that waits for it.
+        select r_id, r_rank
+        from :schema.job_overtaking(p_kind[place], p_version[place], line, room + pg_catalog.cardinality(p_taken), p_floor, p_now)
+        where p_has_overtaking and (select earlier.lease_until > p_now from :schema.operation earlier where earlier.id = r_behind) is not true
       ) oldest
     ) head
     where round <= room

@@ -1,0 +1,71 @@
+import pg from 'pg'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
+import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
+import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
+import { codeOf, PREVIOUS } from '../../../support/released-code.ts'
+import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
+import { databaseForOlderReleases } from '../../../support/upgraded-database.ts'
+import { workOn } from '../family/family.cases.ts'
+import { headStartCases } from './head-start.cases.ts'
+import { addBacklog, type Mail, mailerOf, StoreShop } from './mailer.ts'
+
+function allCases(open: () => StoreShop): void {
+  headStartCases(open)
+}
+
+describe('postgres, guarded and encrypted', () => {
+  let setup: JobSetup
+  let pool: pg.Pool
+  beforeAll(async () => {
+    setup = await openJobs()
+    pool = new pg.Pool({ connectionString: setup.url, max: 10 })
+  })
+  afterAll(() => pool.end().then(() => setup.close()))
+  allCases(() => new StoreShop(postgres(guardedPool(pool)), true))
+
+  test('a job with a head start stops the prefetching of younger jobs, and is no older for lists and alerts', async () => {
+    const store = postgres(pool)
+    const mails = mailerOf(new StoreShop(store))
+    await addBacklog(mails)
+    await mails.add({ id: 'urgent' }, { headStartMs: { days: 1 } })
+    const overdue = (await store.jobs.overdue()).find(({ kind }) => kind === mails.name)
+    expect(overdue?.overdueMs).toBeLessThan(3_600_000)
+    const claim = (limit: number) =>
+      pool.query(
+        `select (r_job).payload from effectively_once.job_claim($1, '{1}', '{60000}', '{10}', '{true}', $2, 5, 9999, false,
+          now() - interval '1 minute', 'infinity') where (r_job).id is not null`,
+        [[mails.name], limit],
+      )
+    expect((await claim(0)).rows).toEqual([])
+    const { rows } = await claim(1)
+    expect([rows.length, rows[0].payload]).toEqual([6, expect.stringContaining('urgent')])
+  })
+})
+
+describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
+  let database: TestDatabase
+  const open = () => new StoreShop(mongodb(database.db, { answerTimeoutMs: 60_000 }))
+  beforeAll(async () => {
+    database = await openDatabase(sharedMongo)
+    await open().once.migrate()
+  })
+  afterAll(() => database.close())
+  allCases(open)
+})
+
+test('during a deploy, a process of the last release adds jobs in turns, and its worker keeps the new order', async () => {
+  const database = await databaseForOlderReleases()
+  const pool = new pg.Pool({ connectionString: database.url })
+  onTestFinished(() => pool.end().then(() => database.drop()))
+  const release = await codeOf(PREVIOUS)
+  const shop = new StoreShop(postgres(pool))
+  const once = release.createOnce({ store: release.postgres(pool), quiet: true }) as StoreShop['once']
+  const old = Object.assign(Object.create(shop) as StoreShop, { once })
+  const options = { scope: ({ tenant = 'acme' }: Mail) => tenant, limit: { perScope: 1 } }
+  const [mails, oldMails] = [mailerOf(shop, options), mailerOf(old, options)]
+  await once.transaction(shop.job, () => addBacklog(oldMails, {}, 3))
+  await mails.add({ id: 'urgent' }, { headStartMs: { hours: 1 } })
+  await workOn(old, oldMails)
+  expect(shop.done).toEqual(['urgent', 'old', 'old', 'old'])
+})
