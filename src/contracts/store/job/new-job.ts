@@ -33,6 +33,8 @@ export interface NewJob extends OperationIdentity {
   readonly compensatesEarly?: true | undefined
   /** Above 0. While it is due, claims count it as so much older. A replacement brings its own value. */
   readonly headStartMs?: number | undefined
+  /** A job that it replaces is due at the latest this long after it was first stored. That time may have passed. */
+  readonly delayMaxMs?: number | undefined
   /** From `OperationStore.withSavepointToken`. */
   readonly savepointToken?: unknown
 }

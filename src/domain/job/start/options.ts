@@ -6,6 +6,11 @@ export interface StartOptions {
   /** Milliseconds before a worker may start the job. Default 0; 0 to 10 years. */
   readonly delayMs?: number | Duration | undefined
   /**
+   * With `whenExists: 'latest'` or `'replace'`: the job is due at the latest this long after the first start that it stands for, however
+   * often it is replaced. Default: no limit; from `delayMs` to 10 years.
+   */
+  readonly delayMaxMs?: number | Duration | undefined
+  /**
    * Priority: whenever the job is due, it overtakes jobs that became due up to this much earlier. Default 0; 0 to 30 days.
    *
    * @remarks
@@ -32,6 +37,7 @@ export interface StartOptions {
 
 export const START_OPTIONS: OptionTable<StartOptions> = /* @__PURE__ */ new OptionTable(() => ({
   delayMs: duration(0, 315_360_000_000, 0),
+  delayMaxMs: duration(0, 315_360_000_000, undefined),
   headStartMs: duration(0, HEAD_START_MAX_MS, 0),
   whenExists: choice(['refuse', 'replace', 'keepTime', 'latest'], 'refuse'),
 }))
@@ -43,15 +49,21 @@ export interface StartSettings {
   readonly latest: boolean
   /** As in `NewJob`. */
   readonly headStartMs?: number | undefined
+  readonly delayMaxMs?: number | undefined
 }
 
 export function startSettings(options: StartOptions): StartSettings {
-  const { delayMs, headStartMs, whenExists } = START_OPTIONS.read('start', options)
+  const { delayMs, delayMaxMs, headStartMs, whenExists } = START_OPTIONS.read('start', options)
+  if (delayMaxMs !== undefined && whenExists !== 'latest' && whenExists !== 'replace')
+    throw new TypeError("start: delayMaxMs needs whenExists: 'latest' or 'replace', because only those postpone a job")
+  if (delayMaxMs !== undefined && delayMaxMs < delayMs)
+    throw new TypeError('start: delayMaxMs must be at least delayMs')
   const replaceInMs = { refuse: undefined, replace: delayMs, keepTime: null, latest: undefined }
   return {
     delayMs,
     replaceInMs: replaceInMs[whenExists],
     latest: whenExists === 'latest',
     headStartMs: headStartMs || undefined,
+    delayMaxMs,
   }
 }

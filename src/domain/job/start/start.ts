@@ -238,9 +238,10 @@ function refuse<Tx>(start: Start<Tx>, error: unknown): never {
 }
 
 /** The stored form, with the work that has caused it. */
-function jobOf<Tx>({ engine, wanted, settings, how: { headStartMs }, starter, cause, tie }: Start<Tx>): NewJob {
+function jobOf<Tx>({ engine, wanted, settings, how, starter, cause, tie }: Start<Tx>): NewJob {
   const plain = newJob(engine, wanted, settings.version)
-  const job = headStartMs === undefined ? plain : { ...plain, headStartMs }
+  const { headStartMs, delayMaxMs } = how
+  const job = (headStartMs ?? delayMaxMs) === undefined ? plain : { ...plain, headStartMs, delayMaxMs }
   return cause === undefined && tie === undefined ? job : { ...job, ...lineageOf(cause, tie, starter !== undefined) }
 }
 

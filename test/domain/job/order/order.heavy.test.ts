@@ -7,11 +7,13 @@ import { codeOf, PREVIOUS } from '../../../support/released-code.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
 import { databaseForOlderReleases } from '../../../support/upgraded-database.ts'
 import { workOn } from '../family/family.cases.ts'
+import { debounceCases } from './debounce.cases.ts'
 import { headStartCases } from './head-start.cases.ts'
 import { addBacklog, type Mail, mailerOf, StoreShop } from './mailer.ts'
 
 function allCases(open: () => StoreShop): void {
   headStartCases(open)
+  debounceCases(open)
 }
 
 describe('postgres, guarded and encrypted', () => {

@@ -86,7 +86,9 @@ export function replacedBy(job: NewJob, delayMs: number | null): Document {
     ...(job.retentionMs !== undefined && jobFields({ retentionMs: job.retentionMs })),
     ...(job.startedBy !== undefined && jobFields({ startedBy: job.startedBy })),
     ...(job.family !== undefined && { 'job.family.causes': literal(job.family.causes) }),
-    ...(delayMs !== null && dueIn(delayMs)),
+    ...(delayMs !== null && {
+      'job.dueAt': { $min: [fromNow(delayMs), { $add: ['$job.createdAt', job.delayMaxMs ?? null] }] },
+    }),
     ...(job.hasLine === true && jobFields({ line: delayMs === 0 ? job.scope : '' })),
     'job.compensatesEarly': job.compensatesEarly ?? '$$REMOVE',
     'job.headStartMs': job.headStartMs ?? '$$REMOVE',

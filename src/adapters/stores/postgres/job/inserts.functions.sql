@@ -85,13 +85,18 @@ end
 $function$;
 
 -- Passes the answer of a start on, and gives the job that it has stored its line (./turns.functions.sql), its early compensation and
--- its head start.
+-- its head start. A replaced job is due p_delay_max_ms after its first start at the latest.
 create or replace function :schema.job_keep_options(p_answer text, p_id uuid, p_token uuid, p_has_line boolean,
-    p_compensates_early boolean, p_head_start_ms bigint)
+    p_compensates_early boolean, p_head_start_ms bigint, p_delay_max_ms bigint)
   returns text
   language plpgsql
 as $function$
 begin
+  if p_delay_max_ms is not null and p_answer = 'replaced' then
+    update :schema.operation set due_at = created_at + p_delay_max_ms * interval '1 millisecond'
+      where id = any(array[p_id, (select job from :schema.job_latest where series = p_id)]) and token = p_token
+        and (due_at > created_at + p_delay_max_ms * interval '1 millisecond') is true;
+  end if;
   if (p_has_line or p_compensates_early or p_head_start_ms is not null) and p_answer in ('stored', 'started', 'replaced') then
     update :schema.operation set compensates_early = p_compensates_early, head_start_ms = p_head_start_ms,
         lined_at = case when p_has_line then case when due_at <= pg_catalog.clock_timestamp() then due_at else '-infinity' end end
@@ -108,7 +113,7 @@ create or replace function :schema.job_keep_options(p_answer text, p_id uuid, p_
   language plpgsql
 as $function$
 begin
-  return :schema.job_keep_options(p_answer, p_id, p_token, p_has_line, p_compensates_early, null);
+  return :schema.job_keep_options(p_answer, p_id, p_token, p_has_line, p_compensates_early, null, null);
 end
 $function$;
 

@@ -132,7 +132,7 @@ returning 's' as flags, pg_catalog.json_build_object(id, pg_catalog.floor(extrac
 select pg_catalog.string_agg(pg_catalog.left(:schema.job_keep_options(:schema.job_enqueue(
   pg_catalog.pg_current_xact_id()::text, id, key_lock, token, mode, key_id, fingerprint, scope, kind, version, payload, due_in_ms,
   member_digests, trace, started_by, retention_ms, causes, parent, parent_start_ms
-), id, token, has_line, compensates_early, head_start_ms), 1), '' order by place) as flags
+), id, token, has_line, compensates_early, head_start_ms, null), 1), '' order by place) as flags
 from unnest(
   (select :id::uuid[]), (select :keyLock::bigint[]), (select :token::uuid[]),
   (select :mode:: :schema.operation_fingerprint_mode[]), (select :keyId::text[]), (select :fingerprint::bytea[]),
