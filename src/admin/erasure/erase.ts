@@ -64,7 +64,7 @@ export async function erase<Tx>(
   const batches = new EraseBatches(eraser, dryRun ? undefined : { actor, reason }, batchRows, signal)
   if (id === AUDIT_ID) await eraseAudit(batches)
   else if (id !== undefined) await eraseId(batches, id)
-  else if (parts !== undefined && key === undefined) await eraseScope(batches, parts)
+  else if (parts !== undefined && key === undefined) await eraseScope(batches, engine, parts, dryRun)
   else if (parts !== undefined && key !== undefined) await eraseKey(batches, eraser.search, parts, key)
   const matcher = matches && new Matcher(matches, engine)
   if (matcher !== undefined) await eraseMessages(batches, engine, matcher)
@@ -105,10 +105,17 @@ function checked(reference: EraseReference): {
 }
 
 /** A stream without its position would start again from the beginning, so the operator ends each one by its id. */
-async function eraseScope(batches: EraseBatches, parts: readonly string[]): Promise<void> {
+async function eraseScope<Tx>(
+  batches: EraseBatches,
+  engine: Engine<Tx>,
+  parts: readonly string[],
+  dryRun: boolean,
+): Promise<void> {
   const scope = JSON.stringify(parts)
   await batches.operations(scope)
   await eraseAcceptedBy(batches, parts)
+  const hasJobs = !engine.parts.missing.includes('jobs')
+  if (hasJobs && (await engine.store.jobs.tenants.erase(scope.slice(0, -1), dryRun))) batches.hasMatch = true
   for await (const stream of batches.streams({ scopeStart: STREAMS + scope.slice(1, -1) })) {
     if (stream.scope !== OWN_STREAM) batches.leave(leftStream(stream.id))
   }

@@ -13,6 +13,7 @@
 
 import { UNDO_MS } from '../../contracts/store/admin/repair.ts'
 import type { PurgeBatch, Purged } from '../../contracts/store/purge.ts'
+import { TURNS_KEEP_MS } from '../../domain/claim/tenant-rates.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { purgeRepeats, REPEATS_KEEP_MS } from '../../domain/repeat/ids-and-retention.ts'
 import { pause } from '../../shared/waiting.ts'
@@ -54,7 +55,7 @@ export async function purge(engine: Engine<unknown>, options: PurgeOptions = {})
 }
 
 export async function removeDue(
-  { store, reporter }: Engine<unknown>,
+  { store, reporter, parts: { missing } }: Engine<unknown>,
   settings: PurgeSettings,
 ): Promise<Omit<PurgeReport, 'lagMs'>> {
   const { historyMs } = settings
@@ -78,6 +79,12 @@ export async function removeDue(
   const { repairs } = store
   if (repairs !== undefined) parts.set((batch) => repairs.purge(batch), UNDO_MS)
   parts.set((batch) => purgeRepeats(store, batch), REPEATS_KEEP_MS)
+  if (!missing.includes('jobs')) {
+    parts.set(async (batch) => {
+      const removed = await store.jobs.tenants.purge(batch)
+      return { removed, after: removed < batch.limit ? undefined : '' }
+    }, TURNS_KEEP_MS)
+  }
   if (historyMs !== undefined) {
     parts.set(async (batch) => {
       const purged = await store.outbox.purgeHistory(batch)

@@ -60,7 +60,8 @@ export interface LiveKindOptions<Tx, Payload, Result, Earlier = Payload, Input =
   /** Jobs of this kind that run at the same time in one worker. Default: as many as the worker allows; 1 to 1_000. */
   readonly concurrency?: number | undefined
   /**
-   * Limits for the workers of all processes together, as `{ perSecond, concurrency, perScope }`. A provider's `Retry-After` then
+   * Limits for the workers of all processes together, as `{ perSecond, concurrency, perScope }`. A slower rate is `perMinute`,
+   * `perHour` or `perDay`, and `perScope` may be an object with a rate and `concurrency` for each tenant. A provider's `Retry-After` then
    * holds back the whole kind, or with `perScope` the job's scope. Kinds with the same `name` share one limit, and `cost` with
    * `costPerMinute` gives each job a weight. `kind.run` is neither limited nor counted. Default none.
    *

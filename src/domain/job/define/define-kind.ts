@@ -65,6 +65,7 @@ import type { WorkerWakeups } from '../start/worker-wakeups.ts'
 import { keepingEarlyError, type LiveOp } from '../step/op.ts'
 import { inheritPassed } from '../step/passed-time.ts'
 import { refundsBySignal } from '../step/refund-job.ts'
+import { tenantsOf } from '../tenant/set-limit.ts'
 import { deliveriesOf } from '../wait/deliver.ts'
 import { signalsOf } from '../wait/kind-methods.ts'
 import { handlerCountsOf, handlersOf } from './handlers.ts'
@@ -262,6 +263,7 @@ export function defineKind<Tx, Payload, Result>(
     },
     ...signalsOf(receiving),
     ...deliveriesOf(receiving),
+    ...tenantsOf(receiving, limit),
     ...readersOf<Tx, Result>(engine, settings, naming),
     cancel: (job) => cancelByKind(engine, wake, name, settings.retentionMs, naming, job),
     run(job, runOptions = {}) {

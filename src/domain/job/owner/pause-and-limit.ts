@@ -9,7 +9,8 @@ import type { OperationIdentity } from '../../../contracts/store/operation/opera
 import { OnceError } from '../../../shared/errors.ts'
 import type { CallGate } from '../../lease/pause-and-limit-interface.ts'
 import { GivenBack } from '../../lease/release-without-failure.ts'
-import { controlOfLimit, type KindLimit, turnMs } from '../kind-options/limit.ts'
+import { controlOfLimit, type KindLimit } from '../kind-options/limit.ts'
+import { turnMs } from '../kind-options/rate.ts'
 
 /** One response must not stop all other jobs for hours. Its own job waits for the whole time. */
 const HOLD_MAX_MS = 300_000
@@ -52,7 +53,7 @@ export class KindGate implements CallGate {
   }
 
   async takeTurn(): Promise<void> {
-    if (this.#limit?.perSecond === undefined) return
+    if (this.#limit === undefined || this.everyMs === 0) return
     // The job's next write reports a store that is away.
     await this.#controls.postpone(controlOfLimit(this.kind, this.#limit), this.everyMs).catch(() => {})
   }
