@@ -15,7 +15,11 @@ const TITLE = 'Jobs that wait for a limit'
 
 export function Held({ rows, atMs }: { readonly rows: readonly HeldJobs[]; readonly atMs: number }) {
   const cause = ({ cause, running, call }: HeldJobs) =>
-    cause === 'per-scope' ? `${running} running, as many as perScope allows` : `Retry-After (${call})`
+    ({
+      'per-scope': `${running} running, as many as perScope allows`,
+      rate: 'The next turn of its rate',
+      'retry-after': `Retry-After (${call})`,
+    })[cause]
   const end = ({ endsInMs }: HeldJobs) =>
     endsInMs === undefined ? 'When a job ends' : <Time atMs={atMs + endsInMs} as="clock" />
   return (

@@ -34,8 +34,8 @@ grant select (id, consumer, source, message_id, type, topic, ordering_key, reaso
   on inbox_waiting, inbox_quarantine to shop_read;
 grant select (seq, owner, created_at, due_at) on inbox_waiting to shop_read;
 grant select (mark_id, received_at, quarantined_at) on inbox_quarantine to shop_read;
-grant select (part, name, paused_until, paused_at, actor, next_at, versions, running, per_scope, held_until, held_by, held_for)
-  on control to shop_read;
+grant select (part, name, paused_until, paused_at, actor, next_at, versions, running, per_scope, held_until, held_by, held_for,
+  scope, turn_ms, scope_turn_ms, turn_at) on control to shop_read;
 grant select (at, actor, act) on audit to shop_read;
 grant select on job_latest, migration, outbox_lane, outbox_slot, process, progress, repeat, route to shop_read;
 -- This function writes with its owner's rights.

@@ -42,6 +42,8 @@ export function whyText(why: WhyWaiting): string {
       const { scope, call, endsInMs = 0 } = why
       return `a Retry-After (${call}) holds its ${scope === undefined ? 'kind' : 'scope'} for ${age(endsInMs)} more`
     }
+    case 'rate':
+      return `the rate of its scope allows one job every ${age(why.everyMs ?? 0)}, and the next in ${age(why.endsInMs ?? 0)}`
     case 'per-scope':
       return `its scope runs as many jobs as limit.perScope allows: ${why.running}`
     case 'older-run':

@@ -76,8 +76,8 @@ test('many-jobs.md: a job polls until the export has ended, also after an error'
   })
 })
 
-test('jobs.md: an express order overtakes, and gets one receipt although it is added to both kinds', async () => {
-  const open = block('docs/jobs/jobs.md', 'receipt.urgent', 'addReceipt')
+test('limits.md: an express order overtakes, and gets one receipt although it is added twice', async () => {
+  const open = block('docs/jobs/limits.md', 'isExpress', 'addReceipt')
   const waiting = Array.from({ length: 10 }, (_, at) => ({ id: `usual-${at}`, isExpress: false }))
   await builtExplore({
     tables,

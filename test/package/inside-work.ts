@@ -112,6 +112,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
   const paying = once.define('pay', { key: () => 'order', whenUnused: { paid: refund }, handler() {} })
   await paying.add(null)
   await paying.cancel('order')
+  const limited = once.define('limited', { scope: () => 'acme', limit: { perScope: 1 }, handler() {} })
   const ledger = createLedger(pool)
   const steps = createRelaySteps(store.outbox)
   const make = {
@@ -176,6 +177,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'kind.outcomes': refused(`${kind.name}.outcomes`, () => kind.outcomes([])),
     'kind.follow': refused(`${kind.name}.follow`, () => Array.fromAsync(kind.follow(fresh()))),
     'kind.cancel': joins(() => kind.cancel(fresh())),
+    'kind.setLimit': joins(() => limited.setLimit('acme', { perDay: 1 })),
     'kind.signal': joins(() => kind.signal(fresh(), 'paid', 1)),
     'kind.signalIn': joins((tx) => kind.signalIn(tx, fresh(), 'paid', 1)),
     'kind.add': joins(() => refund.add({ id: randomUUID() })),

@@ -134,10 +134,17 @@ export class Database {
   dueJobs(): Promise<DueJob[]> {
     // The looks of `op.waitUntil` come late, as after a pause. A day of them would otherwise take hundreds of jumps.
     const late = `case when waits_until = due_at and waits_for like '%#looks' then (due_at - created_at) * 3 else '0' end`
-    return this.#run(`select ceil(extract(epoch from due_at + ${late}) * 1000)::float8 as "dueAtMs",
+    const control = `${this.#schema}.control`
+    // A drain waits only for the turns of a fast rate, so a job under a slow one counts as due at its turn.
+    const ofKind = `(select next_at from ${control} where part = 'kind' and name = job.kind and turn_ms > 2000)`
+    const ofScope = `(select max(turn_at) + interval '1 millisecond'
+        * coalesce(max(turn_ms), (select scope_turn_ms from ${control} where part = 'kind' and name = job.kind))
+      from ${control} where part in ('tenant', 'turn') and name = job.kind || ' ' || ${this.#schema}.job_line(job.scope, true)
+        and job.is_admitted is null and job.kind_version > 0)`
+    return this.#run(`select ceil(extract(epoch from greatest(due_at + ${late}, ${ofKind}, ${ofScope})) * 1000)::float8 as "dueAtMs",
       lease_until is not null as "isLeased", waits_until is not distinct from due_at as waits, failures,
       coalesce(waits_until = due_at and waits_for like '%#signal', false) as "waitsForSignal"
-      from ${this.#schema}.operation where due_at is not null`)
+      from ${this.#schema}.operation job where due_at is not null`)
   }
 
   async isCompensating(operationId: string): Promise<boolean> {

@@ -153,7 +153,7 @@ groups:
           description: >-
             Start a worker that knows the job's kind and version. If such a worker cannot keep up, raise its concurrency, or the
             limit of the kind. If list shows a Retry-After that holds the whole kind, ask the provider for a higher rate. Jobs of
-            a scope that is held, or at its perScope, do not count.
+            a scope that is held, or at its concurrency or rate, do not count.
           runbook: docs/operate/repair.md#find
 
       - alert: OnceEventsWait

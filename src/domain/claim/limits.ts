@@ -38,6 +38,11 @@ export function allowanceAfterRival(limit: ClaimLimit, nextInMs: number, running
   return allowance(limit, nextInMs + RIVAL_MS, running + 1)
 }
 
+/** `nextInMs` for a claim whose rate is faster than the one that has set the turn. A deploy would otherwise wait up to a day. */
+export function afterFasterRate({ everyMs }: ClaimLimit, nextInMs: number, formerMs = 0, heldMs = 0): number {
+  return formerMs > everyMs && nextInMs > TURN_TAKEN_MS ? Math.max(nextInMs - formerMs + everyMs, heldMs) : nextInMs
+}
+
 /** `nextInMs` after so many claims. */
 export function nextTurnInMs({ everyMs }: ClaimLimit, nextInMs: number, claims: number): number {
   return Math.max(nextInMs, -CATCH_UP_MS) + claims * everyMs

@@ -88,8 +88,12 @@ export function heldTable(held: readonly HeldJobs[]): Table {
     columns: ['CAUSE', 'KIND', 'SCOPE', 'ENDS', 'JOB'],
     rows: held.map((one) => {
       const end = one.endsInMs === undefined ? 'with a running job' : `in ${age(one.endsInMs)}`
-      const cause = one.cause === 'per-scope' ? `perScope (${one.running} running)` : `Retry-After (${one.call})`
-      return [cause, one.kind, one.scope ?? 'all', end, one.id]
+      const causes = {
+        'per-scope': `perScope (${one.running} running)`,
+        rate: `rate (one job every ${age(one.everyMs ?? 0)})`,
+        'retry-after': `Retry-After (${one.call})`,
+      }
+      return [causes[one.cause], one.kind, one.scope ?? 'all', end, one.id]
     }),
   }
 }

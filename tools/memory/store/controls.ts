@@ -6,6 +6,7 @@
 
 import type { Act } from '../../../src/contracts/store/admin-act.ts'
 import type { HoldCause } from '../../../src/contracts/store/job/limits.ts'
+import type { TenantLimit } from '../../../src/contracts/store/job/tenant-limits.ts'
 import type { ControlPart, ControlStore } from '../../../src/contracts/store/pauses-and-limits.ts'
 import type { MemoryDatabase } from './database.ts'
 import type { Audit } from './unaccounted.ts'
@@ -19,7 +20,12 @@ export interface ControlRow {
   running?: readonly string[]
   versions?: readonly number[]
   perScope?: number | undefined
+  everyMs?: number | undefined
+  scopeEveryMs?: number | undefined
   lastScope?: string
+  /** By scope. */
+  tenants?: Map<string, TenantLimit>
+  turnsAtMs?: Map<string, number>
   /** Of the kind's last claim with a shared limit. `sinceMs` is that of its `Share`, if the claim had a slot but no turn. */
   share?: { readonly limit: string; readonly atMs: number; readonly sinceMs: number | undefined }
   /** By scope, and under the empty text for the whole kind. */
@@ -51,7 +57,8 @@ export function pauseOf(database: MemoryDatabase, part: ControlPart, name: strin
 export function ageHolds(database: MemoryDatabase, ms: number): void {
   for (const row of controlTable(database).values()) {
     for (const [scope, hold] of row.holds ?? []) row.holds?.set(scope, { ...hold, untilMs: hold.untilMs - ms })
-    if (row.holds !== undefined && row.nextAtMs !== undefined) row.nextAtMs -= ms
+    for (const [scope, atMs] of row.turnsAtMs ?? []) row.turnsAtMs?.set(scope, atMs - ms)
+    if (row.nextAtMs !== undefined && (row.holds !== undefined || row.nextAtMs > database.now())) row.nextAtMs -= ms
   }
 }
 

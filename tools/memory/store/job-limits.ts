@@ -13,16 +13,19 @@ import {
 } from '../../../src/contracts/store/job/limits.ts'
 import {
   type Allowance,
+  afterFasterRate,
   allowance,
   allowanceAfterRival,
   controlName,
   nextTurnInMs,
 } from '../../../src/domain/claim/limits.ts'
 import { isRival, isShared, type Share } from '../../../src/domain/claim/shares.ts'
+import { lastTurnAfter, needsTurn, rateHold, turnInMs, withinRates } from '../../../src/domain/claim/tenant-rates.ts'
 import { countByScope, inTurns } from '../../../src/domain/claim/turns.ts'
 import { type ControlRow, controlRow, controlTable, pauseOf } from './controls.ts'
 import type { JobTable } from './job-table.ts'
 import type { JobRow } from './records.ts'
+import { limitOfScope } from './tenants.ts'
 
 const OPEN: Allowance = { room: Number.POSITIVE_INFINITY, opensInMs: 0 }
 
@@ -60,11 +63,20 @@ export class MemoryLimits implements KindControls {
       ),
     )
     const due = records.jobs().filter(({ dueAtMs }) => dueAtMs !== null && dueAtMs <= now)
-    const full = rows.flatMap((row) =>
+    const inTurn = rows.filter(({ perScope }) => perScope !== undefined)
+    const atRate = inTurn.flatMap((row) =>
+      [...(row.turnsAtMs?.keys() ?? [])].flatMap((scope) => {
+        const hold = rateHold(limitOfScope(row, scope), now)
+        return hold === undefined ? [] : { kind: row.name, scope, ...hold }
+      }),
+    )
+    const atConcurrency = inTurn.flatMap((row) =>
       [...countByScope(this.#running(row))]
-        .filter(([, running]) => running >= (row.perScope ?? Number.POSITIVE_INFINITY))
-        .filter(([scope]) => due.some((job) => job.scope === scope && controlName(job.kind ?? '') === row.name))
+        .filter(([scope, running]) => running >= limitOfScope(row, scope).concurrency)
         .map(([scope, running]): HeldJobs => ({ kind: row.name, scope, cause: 'per-scope', running })),
+    )
+    const full = [...atRate, ...atConcurrency].filter(({ kind, scope }) =>
+      due.some((job) => job.scope === scope && controlName(job.kind ?? '') === kind),
     )
     const open = holds.filter(({ endsInMs = 0 }) => endsInMs > 0)
     open.sort((one, other) => Number(one.scope !== undefined) - Number(other.scope !== undefined))
@@ -90,14 +102,25 @@ export class MemoryLimits implements KindControls {
     const row = this.#stored(limit, 0, nowMs)
     const running = countByScope(this.#running(row))
     const isHeld = (scope: string) => (row.holds?.get(scope)?.untilMs ?? 0) > nowMs
-    const roomOf = (scope: string) => (isHeld(scope) ? 0 : (limit.perScope ?? 0) - (running.get(scope) ?? 0))
-    return inTurns(due, row.lastScope ?? '', roomOf)
+    const roomOf = (scope: string) =>
+      isHeld(scope) ? 0 : limitOfScope(row, scope).concurrency - (running.get(scope) ?? 0)
+    return inTurns(
+      withinRates(due, (scope) => limitOfScope(row, scope), nowMs),
+      row.lastScope ?? '',
+      roomOf,
+    )
+  }
+
+  /** Above 0 while the job waits for the rate of its scope. */
+  turnInMs(limit: ClaimLimit | undefined, job: JobRow, nowMs: number): number {
+    if (limit?.perScope === undefined || !needsTurn(job)) return 0
+    return turnInMs(limitOfScope(this.#row(limit.name), job.scope), nowMs)
   }
 
   async limited(): ReturnType<KindControls['limited']> {
     return this.#ofKinds()
       .filter(({ nextAtMs = 0 }) => nextAtMs > this.#table.now - TURN_TAKEN_MS)
-      .map(({ name, versions = [] }) => ({ name, versions }))
+      .map(({ name, versions = [], nextAtMs = 0 }) => ({ name, versions, nextInMs: nextAtMs - this.#table.now }))
   }
 
   hasPause(name: string | null | undefined): boolean {
@@ -108,11 +131,17 @@ export class MemoryLimits implements KindControls {
     if (limit === undefined) return OPEN
     const row = this.#row(limit.name)
     row.running = this.#running(row).map(({ id }) => id)
-    return (hasRival ? allowanceAfterRival : allowance)(limit, (row.nextAtMs ?? 0) - nowMs, row.running.length)
+    return (hasRival ? allowanceAfterRival : allowance)(limit, this.#nextInMs(limit, nowMs), row.running.length)
   }
 
-  use(limit: ClaimLimit, { id, scope }: JobRow, nowMs: number): void {
+  use(limit: ClaimLimit, job: JobRow, nowMs: number): void {
+    const { id, scope } = job
     const row = this.#stored(limit, 1, nowMs)
+    const rate = limitOfScope(row, scope)
+    if (limit.perScope !== undefined && rate.everyMs !== undefined && needsTurn(job)) {
+      row.turnsAtMs = (row.turnsAtMs ?? new Map<string, number>()).set(scope, lastTurnAfter(rate, 1, nowMs))
+      this.#table.put({ ...job, isAdmitted: true })
+    }
     row.running = (limit.concurrency ?? limit.perScope) === undefined ? [] : [...(row.running ?? []), id]
     row.lastScope = scope
   }
@@ -129,7 +158,7 @@ export class MemoryLimits implements KindControls {
 
   /** Copies the next turn and the hold of a shared limit to the controls of its kinds. */
   share({ name }: ClaimLimit, shares: readonly Share[], waits: boolean, nowMs: number): void {
-    const { nextAtMs = 0, holds } = this.#row(name)
+    const { nextAtMs = 0, everyMs, holds } = this.#row(name)
     const hold = holds?.get('')
     for (const { kind, versions, sinceMs } of shares) {
       const row = this.#row(kind)
@@ -137,7 +166,7 @@ export class MemoryLimits implements KindControls {
       const hasNewHold = hold !== undefined && hold.untilMs > Math.max(row.holds?.get('')?.untilMs ?? 0, nowMs)
       if (hasNewHold) row.holds = new Map(row.holds).set('', hold)
       if (hasNewHold || sinceMs !== undefined)
-        Object.assign(row, { versions, nextAtMs: Math.max(row.nextAtMs ?? 0, nextAtMs, nowMs) })
+        Object.assign(row, { versions, everyMs, nextAtMs: Math.max(row.nextAtMs ?? 0, nextAtMs, nowMs) })
     }
   }
 
@@ -147,8 +176,14 @@ export class MemoryLimits implements KindControls {
 
   #stored(limit: ClaimLimit, claims: number, nowMs: number): ControlRow {
     const row = this.#row(limit.name)
-    const nextAtMs = nowMs + nextTurnInMs(limit, (row.nextAtMs ?? 0) - nowMs, claims)
-    return Object.assign(row, { nextAtMs, versions: limit.versions, perScope: limit.perScope })
+    const nextAtMs = nowMs + nextTurnInMs(limit, this.#nextInMs(limit, nowMs), claims)
+    const { versions, perScope, everyMs, scopeEveryMs } = limit
+    return Object.assign(row, { nextAtMs, versions, perScope, everyMs, scopeEveryMs })
+  }
+
+  #nextInMs(limit: ClaimLimit, nowMs: number): number {
+    const { nextAtMs = 0, everyMs, holds } = this.#row(limit.name)
+    return afterFasterRate(limit, nextAtMs - nowMs, everyMs, (holds?.get('')?.untilMs ?? 0) - nowMs)
   }
 
   #running({ running = [] }: ControlRow): JobRow[] {

@@ -37,6 +37,8 @@ export interface JobRow
   readonly createdAtMs: number
   readonly leaseUntilMs: number | null
   readonly dueAtMs: number | null
+  /** It has taken a turn under the rate of its scope. */
+  readonly isAdmitted?: boolean | undefined
   readonly excused?: number | undefined
   readonly waitingSinceMs?: number | null | undefined
   readonly waits?: { readonly end: string; readonly untilMs: number } | undefined

@@ -19,6 +19,8 @@ export interface ClaimLimit {
   readonly concurrency: number | undefined
   /** With it, scopes take turns (../../../domain/claim/turns.ts). A shared limit has none. */
   readonly perScope?: number | undefined
+  /** With `perScope`: the time between two turns of one scope. A scope may have numbers of its own (./tenant-limits.ts). */
+  readonly scopeEveryMs?: number | undefined
   /** The versions that the worker knows. Only their backlog is explained by the limit. */
   readonly versions: readonly number[]
 }
@@ -38,8 +40,11 @@ export interface KindControls {
    * The kinds whose next turn is ahead, or has waited less than `TURN_TAKEN_MS`. Their due jobs lack no worker. With `perScope`, a
    * claim that finds no scope with room counts as a turn.
    */
-  limited(): Promise<readonly Pick<ClaimLimit, 'name' | 'versions'>[]>
-  /** Up to `limit` holds, those of whole kinds first. Then up to `limit` scopes at their limit that have a due job. */
+  limited(): Promise<readonly (Pick<ClaimLimit, 'name' | 'versions'> & { readonly nextInMs: number })[]>
+  /**
+   * Up to `limit` holds, those of whole kinds first. Then up to `limit` scopes at their limit that have a due job, those at their rate
+   * first. A scope is at its rate until its turn has waited for `TURN_TAKEN_MS`.
+   */
   held(limit: number): Promise<readonly HeldJobs[]>
   /**
    * The oldest due jobs of a stored kind and version. With `beside`, the oldest ones of several other scopes, as far as they take
@@ -73,13 +78,20 @@ export interface HeldJobs {
   readonly kind: string
   /** Absent if the whole kind is held back. */
   readonly scope?: string | undefined
-  /** `per-scope`: the scope has as many running jobs as `limit.perScope` allows. `retry-after`: a provider has asked for a pause. */
-  readonly cause: 'per-scope' | 'retry-after'
+  /**
+   * - `per-scope`: the scope has as many running jobs as its limit allows.
+   * - `rate`: the scope waits for the next turn of its rate.
+   * - `retry-after`: a provider has asked for a pause.
+   */
+  readonly cause: 'per-scope' | 'rate' | 'retry-after'
+  /** With `rate`: the milliseconds between two turns. */
+  readonly everyMs?: number | undefined
   /** With `per-scope`. */
   readonly running?: number | undefined
-  /** With `retry-after`: the job that got it, the name and status of its call, and the milliseconds until the hold ends. */
+  /** With `retry-after`: the job that got it, and the name and status of its call. */
   readonly id?: string | undefined
   readonly call?: string | undefined
+  /** The milliseconds until the hold ends, or until the next turn. */
   readonly endsInMs?: number | undefined
 }
 

@@ -10,11 +10,21 @@ import type { Rule } from '../../../shared/option-table.ts'
 import { choiceOption, describe, integerOption, refuseUnknownOptions, shown } from '../../../shared/options.ts'
 import type { Registry } from '../../../shared/running-parts.ts'
 import { checkName } from '../naming/step-name.ts'
+import {
+  CONCURRENCY_MAX,
+  checkedRate,
+  checkedScopeLimit,
+  RATES,
+  type Rate,
+  type ScopeLimit,
+  tenantLimitOf,
+  turnMs,
+} from './rate.ts'
 
 /** Limits that the workers of all processes keep together. */
-export interface KindLimit<Payload = unknown> {
+export interface KindLimit<Payload = unknown> extends Rate {
   /**
-   * Kinds with the same name share one limit and one `Retry-After`, so they need the same `perSecond`, `concurrency` and
+   * Kinds with the same name share one limit and one `Retry-After`, so they need the same rate, `concurrency` and
    * `costPerMinute`. Not with `perScope`.
    *
    * @remarks
@@ -24,14 +34,6 @@ export interface KindLimit<Payload = unknown> {
    */
   readonly name?: string | undefined
   /**
-   * Most attempts that begin in any second, evenly spaced; 0.01 to 10_000.
-   *
-   * @remarks
-   * Claims are 1,060 / `perSecond` milliseconds apart, and idle time allows no burst later. Each repeat of a call counts, and so do
-   * retries and jobs that continue after a wait.
-   */
-  readonly perSecond?: number | undefined
-  /**
    * Most jobs that run at the same time; 1 to 1_000.
    *
    * @remarks
@@ -39,13 +41,14 @@ export interface KindLimit<Payload = unknown> {
    */
   readonly concurrency?: number | undefined
   /**
-   * Scopes take turns, and at most this many jobs of one scope run at the same time; 1 to 1_000.
+   * Scopes take turns, and at most this many jobs of one scope run at the same time; 1 to 1_000. An object such as
+   * `{ concurrency: 4, perMinute: 60 }` also gives each scope a rate. `kind.setLimit` gives a tenant other numbers.
    *
    * @remarks
    * A high number gives only the turns. Turns count jobs, not seconds, and hold within one kind. To keep slots for other kinds, also set
    * the kind's `concurrency`.
    */
-  readonly perScope?: number | undefined
+  readonly perScope?: number | ScopeLimit | undefined
   /**
    * With `perScope`, a provider's `Retry-After` holds back only the job's `scope` (default). Set `kind` if all scopes call
    * the same provider.
@@ -71,18 +74,9 @@ export interface KindLimit<Payload = unknown> {
   readonly otherCalls?: readonly string[] | undefined
 }
 
-/** The time for `perSecond` claims. With exactly a second, each delayed call would exceed the provider's count. */
-const WINDOW_MS = 1_060
-const MEMBERS = [
-  'name',
-  'perSecond',
-  'concurrency',
-  'perScope',
-  'retryAfterHolds',
-  'cost',
-  'costPerMinute',
-  'otherCalls',
-]
+/** The time for `costPerMinute`. With exactly a minute, each delayed call would exceed the provider's count. */
+const MINUTE_MS = 63_600
+const MEMBERS = ['name', ...RATES, 'concurrency', 'perScope', 'retryAfterHolds', 'cost', 'costPerMinute', 'otherCalls']
 
 export const LIMIT: Rule<undefined> = { default: undefined, check: checkLimit }
 
@@ -91,20 +85,17 @@ function checkLimit(name: string, limit: KindLimit): KindLimit {
     throw new TypeError(`${name} takes { perSecond, concurrency, perScope }, got ${describe(limit)}`)
   }
   refuseUnknownOptions(name, limit, MEMBERS)
-  const { perSecond, concurrency, perScope, retryAfterHolds, cost, costPerMinute, otherCalls = [] } = limit
+  const { concurrency, perScope, retryAfterHolds, cost, costPerMinute, otherCalls = [] } = limit
+  const rate = checkedRate(name, limit)
+  const hasRate = turnMs(rate) > 0
   // A job's cost is known only after its claim, so `perSecond` has to keep one claim from taking many heavy jobs.
-  if (
-    (cost ?? costPerMinute) !== undefined &&
-    (typeof cost !== 'function' || [costPerMinute, perSecond].includes(undefined))
-  )
+  if ((cost ?? costPerMinute) !== undefined && (typeof cost !== 'function' || costPerMinute === undefined || !hasRate))
     throw new TypeError(`${name} takes cost, a function, only together with costPerMinute and perSecond`)
-  if ((perSecond ?? concurrency ?? perScope) === undefined)
+  if (!hasRate && (concurrency ?? perScope) === undefined)
     throw new TypeError(`${name} needs perSecond, concurrency or perScope`)
-  if (perSecond !== undefined && !(typeof perSecond === 'number' && perSecond >= 0.01 && perSecond <= 10_000)) {
-    throw new TypeError(`${name}.perSecond takes a number from 0.01 to 10000, got ${describe(perSecond)}`)
-  }
   integerOption(`${name}.concurrency`, concurrency, { min: 1, max: 1_000, default: 1 })
-  integerOption(`${name}.perScope`, perScope, { min: 1, max: 1_000, default: 1 })
+  const isObject = typeof perScope === 'object' && perScope !== null
+  if (!isObject) integerOption(`${name}.perScope`, perScope, { min: 1, max: CONCURRENCY_MAX, default: 1 })
   const holds = perScope === undefined ? (['kind'] as const) : (['scope', 'kind'] as const)
   if (perScope === undefined && retryAfterHolds === 'scope')
     throw new TypeError(`${name}.retryAfterHolds: 'scope' needs perScope`)
@@ -116,9 +107,9 @@ function checkLimit(name: string, limit: KindLimit): KindLimit {
   for (const call of otherCalls) checkName(call, `${name}.otherCalls: a call's name`)
   return {
     name: limit.name,
-    perSecond,
+    ...rate,
     concurrency,
-    perScope,
+    perScope: isObject ? checkedScopeLimit(`${name}.perScope`, perScope) : perScope,
     retryAfterHolds: choiceOption(`${name}.retryAfterHolds`, retryAfterHolds, holds, holds[0]),
     cost,
     costPerMinute,
@@ -134,8 +125,9 @@ function checkLimit(name: string, limit: KindLimit): KindLimit {
 export function declareLimit({ limits }: Registry, kind: string, limit: KindLimit | undefined): void {
   const isReload = limits.delete(kind)
   if (limit === undefined) return
-  const { name = kind, perSecond, concurrency, costPerMinute } = limit
-  const numbers = limit.name === undefined ? undefined : JSON.stringify({ perSecond, concurrency, costPerMinute })
+  const { name = kind, concurrency, costPerMinute } = limit
+  const numbers =
+    limit.name === undefined ? undefined : JSON.stringify({ ...checkedRate(name, limit), concurrency, costPerMinute })
   const [otherKind, other] = [...limits].findLast(([, one]) => one.name === name) ?? []
   if (!isReload && other !== undefined && other.numbers !== numbers) {
     const has = (one: string | undefined) => one ?? 'a limit of its own, without name'
@@ -153,12 +145,10 @@ export function controlOfLimit(kind: string, { name }: KindLimit): string {
 
 export function claimLimit(kind: string, versions: readonly number[], limit: KindLimit): ClaimLimit {
   const { concurrency, perScope } = limit
-  return { name: controlOfLimit(kind, limit), versions, concurrency, perScope, everyMs: turnMs(limit) }
-}
-
-/** 0 without a rate. */
-export function turnMs({ perSecond }: KindLimit): number {
-  return perSecond === undefined ? 0 : WINDOW_MS / perSecond
+  const ofKind = { name: controlOfLimit(kind, limit), versions, concurrency, everyMs: turnMs(limit) }
+  if (typeof perScope !== 'object') return { ...ofKind, perScope }
+  const ofScope = tenantLimitOf(perScope)
+  return { ...ofKind, perScope: ofScope.concurrency ?? CONCURRENCY_MAX, scopeEveryMs: ofScope.everyMs }
 }
 
 /**
@@ -167,11 +157,12 @@ export function turnMs({ perSecond }: KindLimit): number {
  *
  * @throws The error of `cost`, or a TypeError for its result.
  */
-export function costMs({ cost, costPerMinute = 1, perSecond = 1 }: KindLimit, payload: unknown): number {
+export function costMs(limit: KindLimit, payload: unknown): number {
+  const { cost, costPerMinute = 1 } = limit
   const weight = cost?.(payload)
   if (typeof weight !== 'number' || !Number.isFinite(weight) || weight < 0) {
     const got = typeof weight === 'number' ? shown(weight) : typeof weight
     throw inOwnWords(new TypeError(`limit.cost must return a finite number from 0, got ${got}`))
   }
-  return Math.max(0, Math.min(weight / costPerMinute, 1) * 60 * WINDOW_MS - WINDOW_MS / perSecond)
+  return Math.max(0, Math.min(weight / costPerMinute, 1) * MINUTE_MS - turnMs(limit))
 }

@@ -35,7 +35,7 @@ export interface StartOptions {
   readonly whenExists?: 'refuse' | 'replace' | 'keepTime' | 'latest' | undefined
 }
 
-export const START_OPTIONS: OptionTable<StartOptions> = /* @__PURE__ */ new OptionTable(() => ({
+export const START_OPTIONS: OptionTable<StartOptions, 'delayMaxMs'> = /* @__PURE__ */ new OptionTable(() => ({
   delayMs: duration(0, 315_360_000_000, 0),
   delayMaxMs: duration(0, 315_360_000_000, undefined),
   headStartMs: duration(0, HEAD_START_MAX_MS, 0),

@@ -29,10 +29,11 @@ export interface StartManyOptions extends StartOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-export const START_MANY_OPTIONS: OptionTable<StartManyOptions, 'signal'> = /* @__PURE__ */ new OptionTable(() => ({
-  ...START_OPTIONS.rows(),
-  signal: SIGNAL,
-}))
+export const START_MANY_OPTIONS: OptionTable<StartManyOptions, 'delayMaxMs' | 'signal'> =
+  /* @__PURE__ */ new OptionTable(() => ({
+    ...START_OPTIONS.rows(),
+    signal: SIGNAL,
+  }))
 
 /** For how many jobs `start` would have returned each word. */
 export type StartedMany = Readonly<Record<Started, number>>

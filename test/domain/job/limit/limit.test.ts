@@ -28,7 +28,7 @@ test.each([
   [{ perScope: 0 }, 'limit.perScope'],
   [{ perScope: 1, retryAfterHolds: 'all' }, 'must be scope | kind'],
   [{ concurrency: 1, retryAfterHolds: 'scope' }, 'needs perScope'],
-  [{ perMinute: 5 }, 'perMinute'],
+  [{ perWeek: 5 }, 'perWeek'],
   [{ perSecond: 0 }, 'limit.perSecond takes'],
   [{ perSecond: '25' }, 'limit.perSecond takes'],
   [{ name: 'model' }, 'limit needs perSecond'],

@@ -10,10 +10,12 @@ import { workOn } from '../family/family.cases.ts'
 import { debounceCases } from './debounce.cases.ts'
 import { headStartCases } from './head-start.cases.ts'
 import { addBacklog, type Mail, mailerOf, StoreShop } from './mailer.ts'
+import { tenantCases } from './tenant.cases.ts'
 
 function allCases(open: () => StoreShop): void {
   headStartCases(open)
   debounceCases(open)
+  tenantCases(open)
 }
 
 describe('postgres, guarded and encrypted', () => {
@@ -56,7 +58,7 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   allCases(open)
 })
 
-test('during a deploy, a process of the last release adds jobs in turns, and its worker keeps the new order', async () => {
+test('during a deploy, a process of the last release adds jobs in turns, and its worker keeps the new order and the rate of a tenant', async () => {
   const database = await databaseForOlderReleases()
   const pool = new pg.Pool({ connectionString: database.url })
   onTestFinished(() => pool.end().then(() => database.drop()))
@@ -69,5 +71,9 @@ test('during a deploy, a process of the last release adds jobs in turns, and its
   await once.transaction(shop.job, () => addBacklog(oldMails, {}, 3))
   await mails.add({ id: 'urgent' }, { headStartMs: { hours: 1 } })
   await workOn(old, oldMails)
-  expect(shop.done).toEqual(['urgent', 'old', 'old', 'old'])
+  expect(shop.done.splice(0)).toEqual(['urgent', 'old', 'old', 'old'])
+  await mails.setLimit('bolt', { perDay: 1 })
+  await addBacklog(oldMails, { tenant: 'bolt' }, 3)
+  await workOn(old, oldMails)
+  expect(shop.done).toEqual(['old'])
 })

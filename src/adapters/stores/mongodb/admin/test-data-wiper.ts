@@ -9,8 +9,9 @@ import type { MongoDatabase } from '../connection/call-runner.ts'
 import { NOW } from '../connection/expressions.ts'
 import { CONTROLS } from '../control/documents.ts'
 import { MARKS, VERSIONS } from '../inbox/documents.ts'
-import { JOBS, STEPS, UNFINISHED } from '../job/documents.ts'
+import { JOBS, STEPS, TENANTS, UNFINISHED } from '../job/documents.ts'
 import { DOUBTS } from '../job/doubt.ts'
+import { TURNS } from '../job/tenants.ts'
 import { LANES } from '../outbox/documents.ts'
 import { PROGRESS } from '../progress/documents.ts'
 import type { CollectionDeclaration } from '../schema/collection-declaration.ts'
@@ -32,16 +33,20 @@ export function mongoWiper(database: MongoDatabase, collections: readonly Collec
       }
       const jobs = { state: { $in: UNFINISHED }, 'job.kind': { $ne: null } }
       const ofHolds = {
-        'hold.until': { $subtract: ['$hold.until', ms] },
+        hold: {
+          $cond: ['$hold', { $mergeObjects: ['$hold', { until: { $subtract: ['$hold.until', ms] } }] }, '$$REMOVE'],
+        },
         nextAt: { $ifNull: [{ $subtract: ['$nextAt', ms] }, '$$REMOVE'] },
       }
+      const limited = { $or: [{ hold: { $exists: true } }, { $expr: { $gt: ['$nextAt', NOW] } }] }
       const instants = ['effect.firstAttemptAt', 'effect.lastAttemptAt', 'effect.unknownSince']
       const ofCalls = Object.fromEntries(instants.map((field) => [field, { $subtract: [`$${field}`, ms] }]))
       const calls = { state: { $in: ['intended', 'unknown'] }, effect: { $exists: true } }
       await database.run('passing time in a test', async () => {
         // Before the jobs, because a worker may take one as soon as it is due.
         await database.collection(STEPS).updateMany(calls, [{ $set: ofCalls }])
-        await database.collection(CONTROLS).updateMany({ hold: { $exists: true } }, [{ $set: ofHolds }])
+        await database.collection(CONTROLS).updateMany(limited, [{ $set: ofHolds }])
+        await database.collection(TENANTS).updateMany(TURNS, { $inc: { turnAtMs: -ms } })
         const parents = await database
           .collection(JOBS)
           .find(jobs, { projection: { _id: 1 } })

@@ -33,8 +33,13 @@ export interface ControlDocument {
   /** The limit that the last claim has brought, and the scope in which it ended. */
   readonly perScope?: number | null
   readonly lastScope?: string | undefined
-  /** Changes with the six fields above. */
+  /** The times between two turns that it has brought: of the kind, and of each scope. */
+  readonly everyMs?: number | undefined
+  readonly scopeEveryMs?: number | null
+  /** Changes with the eight fields above. */
   readonly revision?: string
+  /** A tenant may have numbers of its own (../job/tenants.ts). */
+  readonly hasTenants?: true
   /** A provider's `Retry-After`. */
   readonly hold?: HoldCause & { readonly until: Date }
   /** The shared limit that the kind's last claim has used, and the time of that claim (../job/shares.ts). */

@@ -9,6 +9,7 @@ import type { RefusedState } from '../../../../contracts/store/effect/refused-wo
 import type { UnaccountedEffect } from '../../../../contracts/store/effect/unaccounted-calls.ts'
 import type { Family } from '../../../../contracts/store/job/family.ts'
 import type { JobEvent } from '../../../../contracts/store/job/job-event.ts'
+import type { TenantLimit } from '../../../../contracts/store/job/tenant-limits.ts'
 import type { EffectRow, StepRow } from '../../../../domain/stored/step-rows.ts'
 import { OPERATIONS, type OperationDocument, type UnfinishedDocument } from '../operation/documents.ts'
 import { type CollectionDeclaration, PREFIX, wherePresent } from '../schema/collection-declaration.ts'
@@ -16,6 +17,7 @@ import { type CollectionDeclaration, PREFIX, wherePresent } from '../schema/coll
 export const STEP_FORMAT = 1
 export const UNACCOUNTED_FORMAT = 1
 export const LATEST_FORMAT = 1
+export const TENANT_FORMAT = 1
 
 /** A job keeps the newest entries of its history. */
 export const EVENTS_MAX = 200
@@ -51,6 +53,8 @@ export interface JobFields {
   /** Its scope while it stands in line (./turns.ts), and empty while it waits for its time. Absent without `limit.perScope`. */
   readonly line?: string | undefined
   readonly headStartMs?: number | undefined
+  /** It has taken a turn under the rate of its scope. */
+  readonly isAdmitted?: true | undefined
   /** When the newest step was added. */
   readonly steppedAt: Date | null
   /** Ids of steps whose transaction has passed the fence, and may not have ended (./steps.ts). */
@@ -91,6 +95,9 @@ const HAS_LINE = { 'job.line': { $type: 'string' }, 'job.dueAt': { $type: 'date'
 /** A query needs this filter to use the index `headStart`. */
 export const HAS_HEAD_START = { 'job.headStartMs': { $gt: 0 }, ...HAS_DUE_TIME } as const
 
+/** With that of `line`, the filter of the index `admitted`. */
+export const IS_ADMITTED = { 'job.isAdmitted': true } as const
+
 /** The branches of an `$or`. */
 export const HAS_FAILED = [{ 'job.failures': { $gt: 0 } }, { 'job.claims': { $gt: 2 } }] as const
 
@@ -107,6 +114,12 @@ export const JOBS: CollectionDeclaration<OperationDocument<JobFields>> = {
       name: 'line',
       key: { 'job.kind': 1, 'job.version': 1, 'job.line': 1, 'job.dueAt': 1 },
       partialFilterExpression: HAS_LINE,
+    },
+    // The further field only makes its key differ from that of `line`.
+    {
+      name: 'admitted',
+      key: { 'job.kind': 1, 'job.version': 1, 'job.line': 1, 'job.dueAt': 1, 'job.isAdmitted': 1 },
+      partialFilterExpression: { ...HAS_LINE, ...IS_ADMITTED },
     },
     {
       name: 'headStart',
@@ -213,7 +226,19 @@ export const LATEST: CollectionDeclaration<LatestDocument> = {
   indexes: [{ name: 'job', key: { job: 1 } }],
 }
 
-export const JOB_COLLECTIONS: readonly CollectionDeclaration[] = [JOBS, STEPS, UNACCOUNTED, LATEST]
+/** The numbers of one scope, or in a second document its last turn. */
+export interface TenantDocument extends TenantLimit {
+  /** `limit` or `turn`, the kind and the scope, with spaces between them. */
+  readonly _id: string
+  readonly format: number
+  readonly scope: string
+  readonly turnAtMs?: number | undefined
+}
+
+/** Not among the controls, because a claim reads all of those. */
+export const TENANTS: CollectionDeclaration<TenantDocument> = { name: `${PREFIX}tenant`, indexes: [] }
+
+export const JOB_COLLECTIONS: readonly CollectionDeclaration[] = [JOBS, STEPS, UNACCOUNTED, LATEST, TENANTS]
 
 /** `former` of the acts `operation.resolve`, `operation.redrive`, `operation.finish` and `effect.resolve`. */
 export interface FormerJob extends Pick<JobDocument, 'token' | 'state'> {

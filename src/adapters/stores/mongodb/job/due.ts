@@ -117,11 +117,15 @@ export class MongoDueJobs {
       ...taken.flatMap(({ dueInMs }) => dueInMs ?? []),
       ...(this.#locked.size > 0 ? [due.length > limit * CANDIDATES_EACH ? 0 : LOCKED_AGAIN_MS] : []),
     ]
+    const turns = (await Promise.all(uses.values())).flatMap(({ tenants }) =>
+      Array.from(tenants.waiting, (scope) => Math.max(tenants.turnInMs(scope), TURN_MIN_MS)),
+    )
     return {
       claimed: taken.filter((job) => 'lease' in job),
       parked: taken.filter(({ state }) => state === 'parked'),
       ...nextLook([
         ...left.map(({ dueInMs, use }) => ({ dueInMs, opensInMs: use === undefined ? 0 : use.allowance.opensInMs })),
+        ...turns.map((opensInMs) => ({ dueInMs: 0, opensInMs })),
         ...waits.map((dueInMs) => ({ dueInMs, opensInMs: 0 })),
       ]),
       ...(spared !== undefined && spared.length > 0 && { hasSpared: true }),
@@ -229,8 +233,12 @@ export class MongoDueJobs {
     for (const use of uses) {
       if (!(await use.reserve(free.filter((job) => useOf(job) === use))))
         allowed = allowed.filter((job) => useOf(job) !== use)
+      const paid = await use.tenants.pay(allowed.filter((job) => useOf(job) === use))
+      allowed = allowed.filter((job) => useOf(job) !== use || paid.includes(job))
     }
-    const ends = await Promise.allSettled(allowed.map((job) => this.#take(job, kinds, spared)))
+    const ends = await Promise.allSettled(
+      allowed.map((job) => this.#take(job, kinds, useOf(job)?.tenants.hasPaid(job), spared)),
+    )
     for (const end of ends) if (end.status === 'fulfilled' && end.value !== undefined) taken.push(end.value)
     for (const end of ends) if (end.status === 'rejected') throw end.reason
     for (const use of uses) await use.keepOnly(taken.filter((job) => 'lease' in job).map(({ id }) => id))
@@ -239,6 +247,7 @@ export class MongoDueJobs {
   async #take(
     found: ReadJob,
     kinds: readonly ClaimableKind[],
+    isAdmitted: boolean | undefined,
     spared?: string[],
   ): Promise<DueJob | JobRecord | undefined> {
     const job = runRecordOf(found)
@@ -250,7 +259,7 @@ export class MongoDueJobs {
       return undefined
     }
     const lease = { id: job.id, token: randomUUID(), fence: job.fence + 1n }
-    const answer = await this.#leases.take(found, lease.token, leaseMs, claimsMax)
+    const answer = await this.#leases.take(found, lease.token, leaseMs, claimsMax, isAdmitted)
     if (answer === 'locked' || answer === 'committing') this.#remember(job.id)
     if (answer === 'parked') return { ...job, state: 'parked', reason: 'claims', dueInMs: null }
     if (answer !== 'claimed') return undefined

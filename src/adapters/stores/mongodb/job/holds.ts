@@ -5,6 +5,7 @@
  */
 
 import type { HeldJobs, HoldCause } from '../../../../contracts/store/job/limits.ts'
+import { rateHold } from '../../../../domain/claim/tenant-rates.ts'
 import { countByScope } from '../../../../domain/claim/turns.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
@@ -18,8 +19,10 @@ import {
   IS_NOT_SHARED,
 } from '../control/documents.ts'
 import { HAS_DUE_TIME, JOBS } from './documents.ts'
+import { TenantUse } from './tenants.ts'
 
 export const DOING = 'keeping the limit of a kind'
+const LOOKS_AT_ONCE = 10
 const IS_HELD = { $expr: { $gt: ['$hold.until', NOW] } }
 
 /** Also deletes the ended holds of the kind's other scopes. */
@@ -65,12 +68,20 @@ export async function listHolds(database: MongoDatabase, limit: number): Promise
   }))
 }
 
-/** @param control - With only the places that are still taken. */
-export async function listFullScopes(database: MongoDatabase, control: ControlDocument): Promise<HeldJobs[]> {
-  const { name: kind, versions = [], perScope } = control
-  const full: HeldJobs[] = []
-  for (const [scope, running] of countByScope(control.running ?? [])) {
-    if (running < (perScope ?? Number.POSITIVE_INFINITY)) continue
+/** The scopes at their rate or their concurrency. @param control - With only the places that are still taken. */
+export async function listFullScopes(
+  database: MongoDatabase,
+  control: ControlDocument & { readonly now: Date },
+): Promise<HeldJobs[]> {
+  const { name: kind, versions = [], running: places = [], now } = control
+  const tenants = new TenantUse(database, control, now)
+  const full = (await tenants.readAll()).flatMap((scope): HeldJobs[] => {
+    const hold = rateHold(tenants.of(scope), Number(now))
+    return hold === undefined ? [] : [{ kind, scope, ...hold }]
+  })
+  for (const [scope, running] of countByScope(places))
+    if (running >= tenants.of(scope).concurrency) full.push({ kind, scope, cause: 'per-scope', running })
+  const hasJob = async ({ scope }: HeldJobs) => {
     const inLine = {
       'job.kind': kind,
       'job.version': { $in: versions },
@@ -78,8 +89,13 @@ export async function listFullScopes(database: MongoDatabase, control: ControlDo
       ...HAS_DUE_TIME,
     }
     const options = { projection: { _id: 1 }, hint: 'line' }
-    const waiting = await database.run(DOING, () => database.collection(JOBS).findOne(inLine, options))
-    if (waiting !== null) full.push({ kind, scope, cause: 'per-scope', running })
+    return (await database.run(DOING, () => database.collection(JOBS).findOne(inLine, options))) !== null
   }
-  return full
+  const waiting: HeldJobs[] = []
+  for (let at = 0; at < full.length; at += LOOKS_AT_ONCE) {
+    const some = full.slice(at, at + LOOKS_AT_ONCE)
+    const found = await Promise.all(some.map(hasJob))
+    waiting.push(...some.filter((_, n) => found[n]))
+  }
+  return waiting
 }

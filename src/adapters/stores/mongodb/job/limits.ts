@@ -13,6 +13,7 @@ import {
 } from '../../../../contracts/store/job/limits.ts'
 import {
   type Allowance,
+  afterFasterRate,
   allowance,
   allowanceAfterRival,
   CATCH_UP_MS,
@@ -22,7 +23,7 @@ import {
 } from '../../../../domain/claim/limits.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
-import { fromNow, literals, NOW } from '../connection/expressions.ts'
+import { fromNow, literals, msUntil, NOW } from '../connection/expressions.ts'
 import {
   CONTROL_FORMAT,
   CONTROLS,
@@ -36,6 +37,7 @@ import type { Document } from '../driver-types.ts'
 import { JOBS, type JobDocument, UNFINISHED } from './documents.ts'
 import { dueSample } from './due-sample.ts'
 import { DOING, holdBack, listFullScopes, listHolds } from './holds.ts'
+import { TenantUse } from './tenants.ts'
 
 export type ReadControl = ControlDocument & { readonly now: Date }
 
@@ -86,7 +88,10 @@ export class MongoLimits implements KindControls {
     const full: HeldJobs[] = []
     for (const control of await this.#read({ perScope: { $gt: 0 } }))
       full.push(...(await listFullScopes(this.#database, control)))
-    return [...(await listHolds(this.#database, limit)), ...full.slice(0, limit)]
+    return [
+      ...(await listHolds(this.#database, limit)),
+      ...full.sort((one, other) => other.cause.localeCompare(one.cause)).slice(0, limit),
+    ]
   }
 
   due(...question: Parameters<KindControls['due']>): ReturnType<KindControls['due']> {
@@ -96,8 +101,11 @@ export class MongoLimits implements KindControls {
   async limited(): ReturnType<KindControls['limited']> {
     const database = this.#database
     const filter = { $expr: { $gt: ['$nextAt', fromNow(-TURN_TAKEN_MS)] }, ...IS_NOT_SHARED }
-    const found = await database.run(DOING, () => database.collection(CONTROLS).find(filter).toArray())
-    return found.map(({ name, versions = [] }) => ({ name, versions }))
+    const options = { projection: { name: 1, versions: 1, nextInMs: msUntil('$nextAt') } }
+    const found = await database.run(DOING, () =>
+      database.collection(CONTROLS).find<ControlDocument & { nextInMs: number }>(filter, options).toArray(),
+    )
+    return found.map(({ name, versions = [], nextInMs }) => ({ name, versions, nextInMs }))
   }
 
   async use(limit: ClaimLimit, leaseMs: number): Promise<LimitUse> {
@@ -145,6 +153,7 @@ export class LimitUse {
   readonly limit: ClaimLimit
   /** As it was before this claim. */
   readonly control: ReadControl
+  readonly tenants: TenantUse
   /** A worker whose claim takes longer than the lease runs no step. */
   readonly #until: Date
   #revision: string | undefined
@@ -156,6 +165,8 @@ export class LimitUse {
     this.#database = database
     this.limit = limit
     this.control = control
+    const { name, perScope = null, scopeEveryMs = null } = limit
+    this.tenants = new TenantUse(database, { ...control, name, perScope, scopeEveryMs }, control.now)
     this.#until = new Date(control.now.getTime() + leaseMs)
     this.#revision = control.revision
   }
@@ -182,12 +193,14 @@ export class LimitUse {
 
   /** Returns the turns and places of all other jobs. If that fails, the places end with their reservations. */
   async keepOnly(ids: readonly string[]): Promise<void> {
+    await this.tenants.keepOnly(ids)
     await this.#store(this.#own.filter(({ id }) => ids.includes(id)))
   }
 
   get #nextInMs(): number {
-    const { nextAt = 0, nextFraction = 0, now } = this.control
-    const inMs = Number(nextAt) - Number(now) + nextFraction
+    const { nextAt = 0, nextFraction = 0, now, everyMs, hold } = this.control
+    const heldMs = Number(hold?.until ?? 0) - Number(now)
+    const inMs = afterFasterRate(this.limit, Number(nextAt) - Number(now) + nextFraction, everyMs, heldMs)
     return this.#own.length === 0 ? inMs : nextTurnInMs(this.limit, inMs, this.#own.length)
   }
 
@@ -208,9 +221,9 @@ export class LimitUse {
     const filter = { _id: this.control._id, revision: this.#revision ?? null }
     this.#revision = randomUUID()
     const atMs = Number(this.control.now) + nextInMs
-    const { versions, perScope = null } = this.limit
+    const { versions, everyMs, perScope = null, scopeEveryMs = null } = this.limit
     const lastScope = this.#own.at(-1)?.scope ?? this.control.lastScope ?? ''
-    const turn = { nextAt: new Date(atMs), nextFraction: atMs % 1, perScope, lastScope }
+    const turn = { nextAt: new Date(atMs), nextFraction: atMs % 1, perScope, lastScope, everyMs, scopeEveryMs }
     const $set = { ...turn, running: this.#running, versions, revision: this.#revision }
     const { matchedCount } = await database.run(DOING, () => database.collection(CONTROLS).updateOne(filter, { $set }))
     this.#isOvertaken = matchedCount === 0

@@ -33,7 +33,7 @@ export async function share(
   const found = await database.run(DOING, () => controls.aggregate<ControlDocument & { now: Date }>(pipeline).toArray())
   const limit = found.find((control) => control.name === name)
   if (limit === undefined) return
-  const { hold, now, nextAt = now } = limit
+  const { hold, now, nextAt = now, everyMs = 0 } = limit
   for (const { kind, versions, sinceMs } of shares) {
     const own = found.find((control) => control.name === kind)
     const waitsSinceMs = waits ? (sinceMs ?? null) : null
@@ -41,7 +41,7 @@ export async function share(
     const isFresh = Number(own?.sharedAt) > Number(now) - BEHIND_MS && Number(own?.nextAt) > Number(nextAt) - BEHIND_MS
     if ((own?.waitsSinceMs ?? null) === waitsSinceMs && !hasNewHold && (sinceMs === undefined || isFresh)) continue
     const $set = {
-      ...literals({ format: CONTROL_FORMAT, part: 'kind', name: kind, shares: name, waitsSinceMs, versions }),
+      ...literals({ format: CONTROL_FORMAT, part: 'kind', name: kind, shares: name, waitsSinceMs, versions, everyMs }),
       ...(hasNewHold && literals({ hold })),
       sharedAt: NOW,
       nextAt: { $max: ['$nextAt', nextAt, NOW] },

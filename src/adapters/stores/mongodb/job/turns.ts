@@ -9,11 +9,12 @@
 
 import type { ClaimableKind } from '../../../../contracts/store/job/job-store.ts'
 import { rankOf } from '../../../../domain/claim/head-starts.ts'
+import { needsTurn, withinRates } from '../../../../domain/claim/tenant-rates.ts'
 import { countByScope, inTurns } from '../../../../domain/claim/turns.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import type { Document } from '../driver-types.ts'
 import { unlessExpired } from './document-access.ts'
-import { JOBS } from './documents.ts'
+import { IS_ADMITTED, JOBS } from './documents.ts'
 import { type MongoHeadStarts, QUEUED_JOB, type QueuedJob } from './head-starts.ts'
 import { heldScopes } from './holds.ts'
 import type { LimitUse } from './limits.ts'
@@ -26,6 +27,9 @@ const COMMIT_MS = 5_000
 /** Jobs without a line are also found among this many of the oldest ones. */
 const OLDEST = 10
 const LOCK_WAIT_MS = 500
+/** The jobs in one read under the rates of scopes, and the reads that one claim may spend on scopes that wait for theirs. */
+const RATED_PAGE = 50
+const PAGES_PASSED_MAX = 20
 
 /** The jobs that open transactions hold (./due.ts). */
 interface Locked {
@@ -39,6 +43,8 @@ export class MongoTurns {
   readonly #headStarts: MongoHeadStarts
   /** By kind. This process has put all jobs in line that were due before. */
   readonly #linedUntil = new Map<string, Date>()
+  /** By kind, the scopes that waited for their rate at the last claim. The next one reads their turns together, and skips their jobs. */
+  readonly #waiting = new Map<string, ReadonlySet<string>>()
 
   constructor(database: MongoDatabase, locked: Locked, headStarts: MongoHeadStarts) {
     this.#headStarts = headStarts
@@ -46,36 +52,66 @@ export class MongoTurns {
     this.#locked = locked
   }
 
-  /** `hasMore`: further due jobs may have to be put in line. */
+  /** `hasMore`: further due jobs may have to be put in line, or further scopes looked at. */
   async next(
     kinds: readonly ClaimableKind[],
-    { limit, control }: LimitUse,
+    use: LimitUse,
     count: number,
   ): Promise<{ readonly jobs: QueuedJob[]; readonly hasMore: boolean }> {
+    const { limit, control, tenants } = use
     const { now, running = [], lastScope = '' } = control
+    const counts = countByScope(running)
+    const known = [...(this.#waiting.get(limit.name) ?? [])]
     const [hasMore, held] = await Promise.all([
       this.#lineUp(kinds, limit.name, now),
       heldScopes(this.#database, limit.name),
+      tenants.read([...counts.keys(), ...known]),
     ])
-    const counts = countByScope(running)
-    const roomOf = (scope: string) => (limit.perScope ?? 0) - (counts.get(scope) ?? 0)
-    const $nin = [...held, ...[...counts.keys()].filter((scope) => roomOf(scope) <= 0)]
+    for (const scope of known) if (tenants.turnInMs(scope) > 0) tenants.waiting.add(scope)
+    this.#waiting.set(limit.name, tenants.waiting)
+    const roomOf = (scope: string) => tenants.of(scope).concurrency - (counts.get(scope) ?? 0)
+    const closed = [...held, ...[...counts.keys()].filter((scope) => roomOf(scope) <= 0)]
     const mayBegin = { 'job.behind': { $nin: running.map(({ id }) => id) } }
+    const { heads, isCut } = await this.#heads(kinds, 'line', use, count, [...closed, ...tenants.waiting], mayBegin)
+    const scopes = [...countByScope(heads).keys()].slice(0, count)
+    heads.push(...(await this.#headStarts.due(kinds, scopes, count, now, { ...mayBegin, ...this.#unlocked })))
+    if (tenants.waiting.size > 0) {
+      const cancelled = kinds.filter(({ version }) => version < 0)
+      heads.push(...(await this.#heads(kinds, 'admitted', use, count, closed, { ...mayBegin, ...IS_ADMITTED })).heads)
+      if (cancelled.length > 0)
+        heads.push(...(await this.#heads(cancelled, 'line', use, count, closed, mayBegin)).heads)
+    }
+    const rank = ({ dueAt, headStartMs }: QueuedJob) => rankOf(Number(dueAt), headStartMs)
+    const due = [...new Map(heads.map((job) => [job._id, job])).values()].sort((one, other) => rank(one) - rank(other))
+    const jobs = inTurns(withinRates(due, tenants.of, Number(now)), lastScope, roomOf).slice(0, count)
+    return { jobs, hasMore: hasMore || isCut }
+  }
+
+  /** The oldest jobs of the next `count` scopes outside `$nin`. It notes the scopes that wait for their rate, and passes them. */
+  async #heads(
+    kinds: readonly ClaimableKind[],
+    hint: 'line' | 'admitted',
+    { control: { now, lastScope = '' }, tenants }: LimitUse,
+    count: number,
+    $nin: readonly string[],
+    more: Document,
+  ): Promise<{ readonly heads: QueuedJob[]; readonly isCut: boolean }> {
     const heads: QueuedJob[] = []
+    const size = tenants.isUsed ? Math.max(count, RATED_PAGE) : count
+    let pagesLeft = count + PAGES_PASSED_MAX
     for (const lap of [{ $gt: lastScope }, { $gt: '', $lte: lastScope }]) {
-      for (let { $gt } = lap; countByScope(heads).size < count;) {
-        const page = await this.#find(kinds, 'line', count, { $lte: now }, { ...lap, $gt, $nin }, mayBegin)
-        heads.push(...page)
-        if (page.length < count) break
+      for (let { $gt } = lap; countByScope(heads).size < count && pagesLeft-- > 0;) {
+        const page = await this.#find(kinds, hint, size, { $lte: now }, { ...lap, $gt, $nin }, more)
+        await tenants.read(page.map(({ scope }) => scope))
+        for (const job of page) {
+          if (needsTurn(job) && tenants.turnInMs(job.scope) > 0) tenants.waiting.add(job.scope)
+          else heads.push(job)
+        }
+        if (page.length < size) break
         $gt = page.at(-1)?.scope ?? ''
       }
     }
-    const scopes = [...countByScope(heads).keys()].slice(0, count)
-    const early = await this.#headStarts.due(kinds, scopes, count, now, { ...mayBegin, ...this.#unlocked })
-    const rank = ({ dueAt, headStartMs }: QueuedJob) => rankOf(Number(dueAt), headStartMs)
-    const due = [...new Map([...heads, ...early].map((job) => [job._id, job])).values()]
-    due.sort((one, other) => rank(one) - rank(other))
-    return { jobs: inTurns(due, lastScope, roomOf).slice(0, count), hasMore }
+    return { heads, isCut: pagesLeft < 0 }
   }
 
   get #unlocked(): Document {
@@ -119,7 +155,7 @@ export class MongoTurns {
   /** @param limit - 0 for all. */
   #find(
     kinds: readonly ClaimableKind[],
-    hint: 'due' | 'line',
+    hint: 'due' | 'line' | 'admitted',
     limit: number,
     dueAt: Document,
     line?: Document,

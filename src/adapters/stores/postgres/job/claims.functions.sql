@@ -5,7 +5,8 @@
 -- Returns a row for each claimed or parked job, and a last row without a job.
 -- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the searches for the next one have read.
 -- The arguments from p_limited on describe the limits, and p_limit_of has the place in them for each of p_kind. A limit whose
--- name begins with `limit:` is shared (./shares.functions.sql).
+-- name begins with `limit:` is shared (./shares.functions.sql). After the times of all limits, p_every_ms has those of their scopes,
+-- which release 0.7.0 does not send.
 --
 -- A function for the sake of its settings, which also hold in the functions that it calls: plans are made once, and stay right if the
 -- table was empty at that time. Each statement has the condition of one index only. `is true` hides the others from the planner.
@@ -53,10 +54,11 @@ declare
   -- The running jobs that have a limit, and its place.
   v_ids uuid[];
   v_ids_of integer[];
-  -- The jobs whose scopes have the next turns, their places in p_kind, and their lines.
+  -- The jobs whose scopes have the next turns, their places in p_kind, their lines, and the rates whose turns they need.
   v_turn_ids uuid[];
   v_turn_places integer[];
   v_turn_lines bigint[];
+  v_turn_ms double precision[];
   -- The first jobs with a head start of their own, their places in p_kind, and their ranks.
   v_early_ids uuid[];
   v_early_places integer[];
@@ -81,7 +83,7 @@ begin
     select pg_catalog.array_agg(r_id), pg_catalog.array_agg(place), pg_catalog.array_agg(r_rank), pg_catalog.array_agg(r_behind)
     into v_early_ids, v_early_places, v_early_ranks, v_early_behind
     from unnest(p_kind, p_version) with ordinality as sent (kind, version, place)
-    cross join lateral :schema.job_overtaking(sent.kind, sent.version, 0, v_among + 1, p_floor, v_now)
+    cross join lateral :schema.job_overtaking(sent.kind, sent.version, 0, false, v_among + 1, p_floor, v_now)
     where p_per_scope[p_limit_of[place]] is null;
   end if;
   for v_of in 1 .. coalesce(pg_catalog.cardinality(p_limited), 0) loop
@@ -117,8 +119,9 @@ begin
     v_ids_of := v_ids_of || pg_catalog.array_fill(v_of, array[pg_catalog.cardinality(v_allowed.r_running)]);
     continue when p_per_scope[v_of] is null;
     -- A claim of no job only asks whether a job is due. It needs one candidate for that.
-    v_turns := :schema.job_next_turns(p_limited[v_of], p_kind, p_version, v_places, p_per_scope[v_of], v_allowed.r_lines,
-      greatest(least(p_limit, v_allowed.r_room), 1), v_checked.has_overtaking, p_floor, v_now);
+    v_turns := :schema.job_next_turns(p_limited[v_of], p_kind, p_version, v_places, p_per_scope[v_of],
+      p_every_ms[pg_catalog.cardinality(p_limited) + v_of], v_allowed.r_lines, greatest(least(p_limit, v_allowed.r_room), 1),
+      v_checked.has_overtaking, p_floor, v_now);
     v_used[v_of] := 0;
     v_last_line[v_of] := v_turns.r_last_line;
     v_lined_until[v_of] := v_turns.r_lined_until;
@@ -126,16 +129,18 @@ begin
     v_turn_ids := v_turn_ids || v_turns.r_ids;
     v_turn_places := v_turn_places || v_turns.r_places;
     v_turn_lines := v_turn_lines || v_turns.r_lines;
+    v_turn_ms := v_turn_ms || v_turns.r_turn_ms;
     if v_turns.r_ids is null then
       v_room[v_of] := 0;
-      v_opens_at[v_of] := v_now + case when v_turns.r_has_more then 10 else 500 end * interval '1 millisecond';
-      r_turn_at := least(r_turn_at, case when v_turns.r_has_more then v_opens_at[v_of] end);
+      v_opens_at[v_of] := least(v_turns.r_turn_at,
+        v_now + case when v_turns.r_has_more then 10 when v_turns.r_is_cut then 100 else 500 end * interval '1 millisecond');
+      r_turn_at := least(r_turn_at, v_turns.r_turn_at, case when v_turns.r_has_more then v_opens_at[v_of] end);
     end if;
   end loop;
   for v_candidate in
     select next.*, p_limit_of[place] as limit_of
     from (
-      select oldest.*, place, null::bigint as line, null::bigint as turn
+      select oldest.*, place, null::bigint as line, null::double precision as turn_ms, null::bigint as turn
       from unnest(p_kind, p_version) with ordinality as sent (kind, version, place)
       cross join lateral (
         select job.id, job.due_at, job.behind from :schema.operation job
@@ -144,12 +149,12 @@ begin
       ) oldest
       where v_room[p_limit_of[place]] is distinct from 0 and p_per_scope[p_limit_of[place]] is null
       union all
-      select id, v_since[p_limit_of[place]], null, place, line, turn
-      from unnest(v_turn_ids, v_turn_places, v_turn_lines) with ordinality as turns (id, place, line, turn)
+      select id, v_since[p_limit_of[place]], null, place, line, turn_ms, turn
+      from unnest(v_turn_ids, v_turn_places, v_turn_lines, v_turn_ms) with ordinality as turns (id, place, line, turn_ms, turn)
       where v_turn_ids is not null
       union all
       -- Such a job may also be among the oldest ones. After its claim it is no longer due, so the loop takes it once.
-      select id, rank, behind, place, null, null
+      select id, rank, behind, place, null, null, null
       from unnest(v_early_ids, v_early_ranks, v_early_behind, v_early_places) as early (id, rank, behind, place)
       where v_early_ids is not null
     ) next
@@ -193,8 +198,16 @@ begin
     else
       v_until := pg_catalog.clock_timestamp() + r_lease_ms * interval '1 millisecond';
       update :schema.operation job set state = 'processing', token = pg_catalog.gen_random_uuid(), fence = job.fence + 1,
-          claims = job.claims + 1, lease_until = v_until, due_at = v_until, resolved = null
+          claims = job.claims + 1, lease_until = v_until, due_at = v_until, resolved = null,
+          is_admitted = job.is_admitted or nullif(v_candidate.turn_ms is not null, false)
         where job.id = v_candidate.id returning job.* into r_job;
+      -- `lastTurnAfter` of src/domain/claim/tenant-rates.ts.
+      if v_candidate.turn_ms is not null then
+        insert into :schema.control as known (part, name, scope, turn_at)
+        values ('turn', p_limited[v_candidate.limit_of] || ' ' || v_candidate.line, r_job.scope, v_now - interval '40 milliseconds')
+        on conflict (part, name) do update
+          set turn_at = greatest(known.turn_at + v_candidate.turn_ms * interval '1 millisecond', excluded.turn_at);
+      end if;
       if v_candidate.limit_of is not null then
         v_room[v_candidate.limit_of] := v_room[v_candidate.limit_of] - 1;
         v_used[v_candidate.limit_of] := coalesce(v_used[v_candidate.limit_of], 0) + 1;
@@ -214,7 +227,7 @@ begin
       select least(v_now, pg_catalog.min(least(r_rank, v_since[p_limit_of[place]]) - coalesce(p_head_start_ms[place], 0) * interval '1 millisecond'))
       into v_ahead_until
       from unnest(p_kind, p_version) with ordinality as sent (kind, version, place)
-      left join lateral :schema.job_overtaking(sent.kind, sent.version, 0, 1, p_floor, v_now) on true
+      left join lateral :schema.job_overtaking(sent.kind, sent.version, 0, false, 1, p_floor, v_now) on true
       where v_room[p_limit_of[place]] is distinct from 0;
     end if;
     return query
@@ -231,7 +244,8 @@ begin
         running = case when coalesce(p_concurrency[v_of], p_per_scope[v_of]) is not null
           then array(select distinct v_ids[place] from pg_catalog.unnest(pg_catalog.array_positions(v_ids_of, v_of)) place) end,
         versions = array(select distinct p_version[place] from pg_catalog.unnest(pg_catalog.array_positions(p_limit_of, v_of)) place),
-        per_scope = p_per_scope[v_of], last_line = v_last_line[v_of], lined_until = v_lined_until[v_of]
+        per_scope = p_per_scope[v_of], last_line = v_last_line[v_of], lined_until = v_lined_until[v_of],
+        turn_ms = p_every_ms[v_of], scope_turn_ms = p_every_ms[pg_catalog.cardinality(p_limited) + v_of]
       where part = 'kind' and name = p_limited[v_of]
       returning case when v_used[v_of] > 0 then greatest(next_at, v_now + interval '10 milliseconds') else v_opens_at[v_of] end
       into v_due_at;

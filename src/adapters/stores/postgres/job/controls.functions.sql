@@ -23,11 +23,17 @@ create or replace function :schema.job_allowance(p_name text, p_every_ms double 
 as $function$
 declare
   v_next_at timestamptz;
+  v_turn_ms double precision;
   v_running uuid[];
 begin
-  select next_at into v_next_at from :schema.control where part = 'kind' and name = p_name;
+  select next_at, turn_ms into v_next_at, v_turn_ms from :schema.control where part = 'kind' and name = p_name;
   if not found then
     insert into :schema.control (part, name) values ('kind', p_name) on conflict do nothing;
+  elsif v_turn_ms > p_every_ms and v_next_at > p_now + interval '3 seconds' then
+    -- `afterFasterRate`.
+    update :schema.control set next_at = greatest(next_at - (turn_ms - p_every_ms) * interval '1 millisecond', held_until), turn_ms = p_every_ms
+    where part = 'kind' and name = (
+      select name from :schema.control where part = 'kind' and name = p_name and turn_ms > p_every_ms for no key update skip locked);
   end if;
   r_room := 0;
   r_opens_at := greatest(v_next_at, p_now + interval '10 milliseconds');

@@ -34,16 +34,30 @@ update :schema.control set next_at = next_at + :byMs::float8 * interval '1 milli
 (
   select pg_catalog.split_part(name, ' ', 1) as kind, 'retry-after' as cause, null::bigint as running, held_by as id, held_for as call,
     case when part = 'scope' then coalesce((select scope from :schema.operation where id = held_by), '') end as scope,
-    extract(epoch from held_until - pg_catalog.now()) * 1000 as ends_in_ms
+    extract(epoch from held_until - pg_catalog.now()) * 1000 as ends_in_ms, null::float8 as every_ms
   from :schema.control
-  where held_until > pg_catalog.now() and name not like 'limit:%'
+  where part in ('kind', 'scope') and held_until > pg_catalog.now() and name not like 'limit:%'
   order by part, held_until desc limit :limit::integer
 ) union all (
-  select name, 'per-scope', taken.count, null, null, taken.scope, null
-  from :schema.control
+  select name, taken.cause, taken.running, null, null, taken.scope, taken.ends_in_ms, taken.every_ms
+  from :schema.control limited
   cross join lateral (
-    select scope, pg_catalog.count(*) from :schema.operation where id = any(running) and (lease_until > pg_catalog.now()) is true
-    group by scope having pg_catalog.count(*) >= per_scope
+    -- The interval is TURN_TAKEN_MS.
+    select 'rate' as cause, null::bigint as running, turn.scope, every_ms,
+      greatest(extract(epoch from turn.turn_at - pg_catalog.now())::float8 * 1000 + every_ms, 0) as ends_in_ms
+    from :schema.control turn
+    cross join lateral (
+      select coalesce((select turn_ms from :schema.control where part = 'tenant' and name = turn.name), limited.scope_turn_ms) as every_ms offset 0
+    ) rate
+    where turn.part = 'turn' and pg_catalog.starts_with(turn.name, limited.name || ' ')
+      and turn.turn_at + every_ms * interval '1 millisecond' > pg_catalog.now() - interval '3 seconds'
+    union all
+    select 'per-scope', pg_catalog.count(*), job.scope, null, null
+    from :schema.operation job where id = any(limited.running) and (lease_until > pg_catalog.now()) is true
+    group by job.scope
+    having pg_catalog.count(*) >= coalesce(
+      (select per_scope from :schema.control where part = 'tenant' and name = limited.name || ' ' || :schema.job_line(job.scope, true)),
+      limited.per_scope)
   ) taken
   where part = 'kind' and per_scope is not null and (
     select true from pg_catalog.unnest(versions) version
@@ -54,13 +68,13 @@ update :schema.control set next_at = next_at + :byMs::float8 * interval '1 milli
       order by pg_catalog.timezone('UTC', job.due_at) limit 1
     ) waiting
     limit 1)
-  order by name, taken.scope limit :limit::integer
+  order by taken.cause desc, name, taken.scope limit :limit::integer
 );
 
 -- name: job.limited
 -- prepared: no
 -- The interval is TURN_TAKEN_MS, here and in inspection.operations.
-select name, pg_catalog.array_to_string(versions, ',') as versions
+select name, pg_catalog.array_to_string(versions, ',') as versions, extract(epoch from next_at - pg_catalog.now()) * 1000 as next_in_ms
 from :schema.control
 where part = 'kind' and versions is not null and next_at > pg_catalog.now() - interval '3 seconds' and name not like 'limit:%';
 

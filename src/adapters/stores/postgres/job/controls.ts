@@ -33,6 +33,7 @@ export function kindControls<C extends PgClient>(runner: StatementRunner<C>, sch
       return rows.map((row) => ({
         name: String(row['name']),
         versions: String(row['versions']).split(',').map(Number),
+        nextInMs: Number(row['next_in_ms']),
       }))
     },
     async holdBack(name, forMs, { id, call, scope = null }) {
@@ -60,6 +61,7 @@ function toHeld(row: PgResult['rows'][number]): HeldJobs {
   const jobs = { kind: String(row['kind']), ...(typeof row['scope'] === 'string' && { scope: row['scope'] }) }
   if (row['cause'] === 'per-scope') return { ...jobs, cause: 'per-scope', running: Number(row['running']) }
   const endsInMs = Math.ceil(Number(row['ends_in_ms']))
+  if (row['cause'] === 'rate') return { ...jobs, cause: 'rate', everyMs: Number(row['every_ms']), endsInMs }
   return { ...jobs, cause: 'retry-after', id: String(row['id']), call: String(row['call']), endsInMs }
 }
 
@@ -83,7 +85,7 @@ export function limitValues(kinds: readonly ClaimableKind[]): LimitValues {
     headStartMs: kinds.map(({ headStartMs = 0 }) => headStartMs),
     limitOf: kinds.map(({ limit }) => (limit === undefined ? null : limits.indexOf(limit) + 1)),
     limited: limits.length === 0 ? null : limits.map(({ name }) => name),
-    everyMs: limits.map(({ everyMs }) => everyMs),
+    everyMs: [...limits.map(({ everyMs }) => everyMs), ...limits.map(({ scopeEveryMs }) => scopeEveryMs ?? null)],
     concurrency: limits.map(({ concurrency }) => concurrency ?? null),
     perScope: limits.map(({ perScope }) => perScope ?? null),
   }

@@ -1,4 +1,5 @@
--- The jobs with a head start of their own (src/domain/claim/head-starts.ts).
+-- The jobs that overtake others: those with a head start of their own (src/domain/claim/head-starts.ts), and those that have taken
+-- their scope's turn already (src/domain/claim/tenant-rates.ts).
 
 -- The place of a job in its queue, in UTC, because an index cannot depend on the session's time zone.
 create or replace function :schema.job_rank(p_due_at timestamptz, p_head_start_ms bigint)
@@ -20,16 +21,17 @@ begin
   return case when (select indisvalid from pg_catalog.pg_index where indexrelid = pg_catalog.to_regclass(':schema.operation_overtaking'))
     then (
       select true from :schema.operation
-      where head_start_ms is not null and due_at is not null and pg_catalog.timezone('UTC', due_at) >= pg_catalog.timezone('UTC', p_floor)
+      where (head_start_ms is not null or is_admitted) and due_at is not null
+        and pg_catalog.timezone('UTC', due_at) >= pg_catalog.timezone('UTC', p_floor)
       order by kind, kind_version, :schema.job_line(scope, lined_at is not null) limit 1)
   end is true;
 end
 $function$;
 
--- The first due jobs with a head start, of one line or with line 0 of a kind without turns. r_rank is the due time less the head start.
+-- The first due ones, of one line or with line 0 of a kind without turns. r_rank is the due time less the head start.
 -- The scan passes the entries of jobs that are due within their head start, without reading their rows.
-create or replace function :schema.job_overtaking(p_kind text, p_version integer, p_line bigint, p_limit integer,
-    p_floor timestamptz, p_now timestamptz)
+create or replace function :schema.job_overtaking(p_kind text, p_version integer, p_line bigint, p_is_admitted boolean,
+    p_limit integer, p_floor timestamptz, p_now timestamptz)
   returns table(r_id uuid, r_rank timestamptz, r_behind uuid, r_row tid)
   language plpgsql
   stable
@@ -38,7 +40,8 @@ as $function$
 begin
   return query
   select id, pg_catalog.timezone('UTC', :schema.job_rank(due_at, head_start_ms)), behind, ctid from :schema.operation
-  where kind = p_kind and kind_version = p_version and head_start_ms is not null and due_at is not null
+  where kind = p_kind and kind_version = p_version and (head_start_ms is not null or is_admitted) and due_at is not null
+    and (is_admitted is true) = p_is_admitted
     and :schema.job_line(scope, lined_at is not null) = p_line and :schema.job_rank(due_at, head_start_ms) <= pg_catalog.timezone('UTC', p_now)
     and pg_catalog.timezone('UTC', due_at) between pg_catalog.timezone('UTC', p_floor) and pg_catalog.timezone('UTC', p_now)
   order by :schema.job_rank(due_at, head_start_ms) limit p_limit;

@@ -38,7 +38,7 @@ begin
         where job.kind = p_kind[place] and job.kind_version = p_version[place] and job.due_at between p_floor and p_now
         order by job.due_at limit 1
       ), case when (select :schema.job_has_overtaking(p_floor))
-        then (select r_rank from :schema.job_overtaking(p_kind[place], p_version[place], 0, 1, p_floor, p_now)) end
+        then (select r_rank from :schema.job_overtaking(p_kind[place], p_version[place], 0, false, 1, p_floor, p_now)) end
       ) - p_head_start_ms[place] * interval '1 millisecond') as since
     from pg_catalog.unnest(p_places) place
     where p_kind[place] is not null
@@ -55,7 +55,7 @@ begin
     perform from :schema.control where part = 'kind' and name = v_share.kind for no key update skip locked;
     continue when not found;
     update :schema.control
-    set shares = p_name, shared_at = p_now, waits_since = v_since, versions = v_share.versions,
+    set shares = p_name, shared_at = p_now, waits_since = v_since, versions = v_share.versions, turn_ms = v_limit.turn_ms,
       next_at = greatest(next_at, v_limit.next_at, p_now),
       held_until = case when v_has_new_hold then v_limit.held_until else held_until end,
       held_by = case when v_has_new_hold then v_limit.held_by else held_by end,

@@ -1,12 +1,14 @@
 -- The turns that the scopes of a kind take.
 
--- `inTurns` of src/domain/claim/turns.ts: the next p_limit jobs of the kinds and versions at p_places. The caller has
--- locked the control, and p_taken has the line of each running job. r_since is the first rank among the jobs, and r_has_more
--- is that of job_line_up. Without a job, r_last_line is the line up to which it has looked.
+-- `inTurns` of src/domain/claim/turns.ts, and the rules of tenant-rates.ts: the next p_limit jobs of the kinds and versions at p_places.
+-- The caller has locked the control, and p_taken has the line of each running job. r_turn_ms is set for a job that needs a turn of its
+-- scope's rate, and r_turn_at is the next such turn that a job waits for. r_since is the first rank among the jobs, and r_has_more is
+-- that of job_line_up. Without a job, r_last_line is the line up to which it has looked, and r_is_cut says that further ones follow.
 create or replace function :schema.job_next_turns(p_name text, p_kind text[], p_version integer[],
-    p_places integer[], p_per_scope integer, p_taken bigint[], p_limit integer, p_has_overtaking boolean, p_floor timestamptz,
-    p_now timestamptz, out r_ids uuid[], out r_places integer[], out r_lines bigint[], out r_since timestamptz,
-    out r_last_line bigint, out r_lined_until timestamptz, out r_has_more boolean)
+    p_places integer[], p_per_scope integer, p_turn_ms double precision, p_taken bigint[], p_limit integer, p_has_overtaking boolean,
+    p_floor timestamptz, p_now timestamptz, out r_ids uuid[], out r_places integer[], out r_lines bigint[],
+    out r_turn_ms double precision[], out r_turn_at timestamptz, out r_since timestamptz, out r_last_line bigint,
+    out r_lined_until timestamptz, out r_has_more boolean, out r_is_cut boolean)
   returns record
   language plpgsql
   set enable_sort to 'off'
@@ -15,7 +17,17 @@ declare
   v_after bigint;
   v_next bigint;
   v_has_wrapped boolean;
+  -- For thousands of scopes that are held back at once. The next claim goes on from there.
+  v_steps_left integer := p_limit + 1000;
+  v_own record;
+  v_passed record;
+  v_room integer;
+  v_next_at timestamptz;
+  -- For each line with a job to claim: its free places, its rate, and the turns that this rate allows now.
   v_lines bigint[] := '{}';
+  v_rooms integer[];
+  v_turn_ms double precision[];
+  v_turns integer[];
   v_from timestamp := pg_catalog.timezone('UTC', p_floor);
   v_to timestamp := pg_catalog.timezone('UTC', p_now);
 begin
@@ -23,8 +35,10 @@ begin
   select * into r_lined_until, r_has_more from :schema.job_line_up(p_kind, p_version, p_places, r_lined_until, p_floor, p_now);
   r_last_line := v_after;
   v_has_wrapped := v_after = 0;
-  -- The bound is for thousands of scopes that are held back at once. The next claim goes on from there.
-  for v_step in 1 .. p_limit + 1000 loop
+  loop
+    r_is_cut := v_steps_left = 0;
+    exit when r_is_cut;
+    v_steps_left := v_steps_left - 1;
     select pg_catalog.min((
       select :schema.job_line(scope, lined_at = due_at) from :schema.operation
       where kind = p_kind[place] and kind_version = p_version[place] and lined_at is not null and due_at is not null
@@ -35,41 +49,66 @@ begin
     exit when v_has_wrapped and (v_next is null or v_after > 0 and v_next > v_after);
     v_has_wrapped := v_has_wrapped or v_next is null;
     r_last_line := coalesce(v_next, 0);
-    continue when v_next is null or pg_catalog.cardinality(pg_catalog.array_positions(p_taken, v_next)) >= p_per_scope;
-    perform from :schema.control where part = 'scope' and name = p_name || ' ' || v_next and held_until > p_now;
-    continue when found;
+    continue when v_next is null;
+    select pg_catalog.max(held_until) as held_until, coalesce(pg_catalog.max(per_scope), p_per_scope) as per_scope,
+      coalesce(pg_catalog.max(turn_ms), p_turn_ms) as turn_ms, pg_catalog.max(turn_at) as turn_at
+    into v_own
+    from :schema.control where part in ('scope', 'tenant', 'turn') and name = p_name || ' ' || v_next;
+    v_room := v_own.per_scope - pg_catalog.cardinality(pg_catalog.array_positions(p_taken, v_next));
+    continue when v_room <= 0 or v_own.held_until > p_now;
+    v_next_at := v_own.turn_at + v_own.turn_ms * interval '1 millisecond';
+    if v_next_at > p_now then
+      v_passed := :schema.job_pass_lines(p_name, p_kind, p_version, p_places, p_turn_ms, v_next,
+        case when v_has_wrapped then nullif(v_after, 0) end, v_steps_left + 1, p_has_overtaking, v_from, p_now);
+      if v_passed.r_count > 0 then
+        r_turn_at := least(r_turn_at, greatest(v_passed.r_turn_at, p_now + interval '10 milliseconds'));
+        r_last_line := v_passed.r_last_line;
+        v_steps_left := v_steps_left + 1 - v_passed.r_count;
+        continue;
+      end if;
+    end if;
     v_lines := v_lines || v_next;
+    v_rooms := v_rooms || v_room;
+    v_turn_ms := v_turn_ms || v_own.turn_ms;
+    v_turns := v_turns || case when v_next_at > p_now then 0 else least(v_room,
+      pg_catalog.floor(extract(epoch from least(p_now - v_next_at, interval '40 milliseconds')) * 1000 / v_own.turn_ms) + 1)::integer end;
     exit when pg_catalog.cardinality(v_lines) = p_limit;
   end loop;
-  select pg_catalog.array_agg(id), pg_catalog.array_agg(place), pg_catalog.array_agg(line), pg_catalog.min(due_at)
-  into r_ids, r_places, r_lines, r_since
+  select pg_catalog.array_agg(id), pg_catalog.array_agg(place), pg_catalog.array_agg(line), pg_catalog.array_agg(turn_ms), pg_catalog.min(rank)
+  into r_ids, r_places, r_lines, r_turn_ms, r_since
   from (
-    select head.*, line
+    select head.*, line, case when is_new then turn_ms end as turn_ms
     from (
-      select line, turn, least(p_limit - pg_catalog.cardinality(v_lines) + 1,
-        p_per_scope - pg_catalog.cardinality(pg_catalog.array_positions(p_taken, line))) as room
-      from pg_catalog.unnest(v_lines) with ordinality as walked (line, turn)
+      select line, turn, turn_ms, turns, least(p_limit - pg_catalog.cardinality(v_lines) + 1, places) as room
+      from unnest(v_lines, v_rooms, v_turn_ms, v_turns) with ordinality as walked (line, places, turn_ms, turns, turn)
     ) free
     cross join lateral (
-      -- All versions share one line. Otherwise a cancelled job, whose version is negated, would wait for the whole backlog.
-      select oldest.*, place, pg_catalog.row_number() over (order by oldest.due_at) as round
-      from pg_catalog.unnest(p_places) place
-      cross join lateral (
-        select id, due_at from (
-          select job.id, job.due_at, job.head_start_ms from :schema.operation job
-          where job.kind = p_kind[place] and job.kind_version = p_version[place] and job.lined_at is not null and job.due_at is not null
-            and :schema.job_line(job.scope, job.lined_at = job.due_at) = line and pg_catalog.timezone('UTC', job.due_at) between v_from and v_to
-            and (job.behind is null
-              or (select earlier.lease_until > p_now from :schema.operation earlier where earlier.id = job.behind) is not true)
-          order by pg_catalog.timezone('UTC', job.due_at) limit room
-        ) lined
-        where head_start_ms is null or not p_has_overtaking
-        union all
-        -- Each running job may have a newer run that waits for it.
-        select r_id, r_rank
-        from :schema.job_overtaking(p_kind[place], p_version[place], line, room + pg_catalog.cardinality(p_taken), p_floor, p_now)
-        where p_has_overtaking and (select earlier.lease_until > p_now from :schema.operation earlier where earlier.id = r_behind) is not true
-      ) oldest
+      select *, pg_catalog.row_number() over (order by rank) as round
+      from (
+        -- All versions share one line. Otherwise a cancelled job, whose version is negated, would wait for the whole backlog.
+        select id, rank, place, is_new, pg_catalog.count(*) filter (where is_new) over (order by rank rows unbounded preceding) as new_jobs
+        from pg_catalog.unnest(p_places) place
+        cross join lateral (
+          select id, due_at as rank, is_admitted is null and p_version[place] > 0 as is_new
+          from (
+            select job.id, job.due_at, job.head_start_ms, job.is_admitted from :schema.operation job
+            where job.kind = p_kind[place] and job.kind_version = p_version[place] and job.lined_at is not null and job.due_at is not null
+              and :schema.job_line(job.scope, job.lined_at = job.due_at) = line and pg_catalog.timezone('UTC', job.due_at) between v_from and v_to
+              and (job.behind is null
+                or (select earlier.lease_until > p_now from :schema.operation earlier where earlier.id = job.behind) is not true)
+            order by pg_catalog.timezone('UTC', job.due_at) limit room
+          ) oldest
+          where head_start_ms is null and is_admitted is null or not p_has_overtaking
+          union all
+          select r_id, r_rank, not is_admitted and p_version[place] > 0
+          from pg_catalog.unnest('{false,true}'::boolean[]) is_admitted
+          -- Each running job may have a newer run that waits for it.
+          cross join lateral :schema.job_overtaking(p_kind[place], p_version[place], line, is_admitted,
+            room + pg_catalog.cardinality(pg_catalog.array_positions(p_taken, line)), p_floor, p_now)
+          where p_has_overtaking and (select earlier.lease_until > p_now from :schema.operation earlier where earlier.id = r_behind) is not true
+        ) first
+      ) counted
+      where not is_new or new_jobs <= turns
     ) head
     where round <= room
     order by round, turn limit p_limit
@@ -77,6 +116,50 @@ begin
   if r_ids is not null then
     r_last_line := v_after;
   end if;
+end
+$function$;
+
+-- Passes the consecutive lines from p_first up to p_last whose due jobs all wait for a turn of their scope's rate, p_limit at most.
+-- It is one statement, because a plan with a slow rate may have thousands of such lines. r_turn_at is their first turn.
+create or replace function :schema.job_pass_lines(p_name text, p_kind text[], p_version integer[], p_places integer[],
+    p_turn_ms double precision, p_first bigint, p_last bigint, p_limit integer, p_has_overtaking boolean, p_from timestamp,
+    p_now timestamptz, out r_count integer, out r_last_line bigint, out r_turn_at timestamptz)
+  returns record
+  language plpgsql
+as $function$
+declare
+  v_to timestamp := pg_catalog.timezone('UTC', p_now);
+begin
+  with recursive passed (count, line, turn_at) as (
+    select 0, p_first - 1, null::timestamptz
+    union all
+    select passed.count + 1, next.line, turn.at
+    from passed
+    cross join lateral (
+      select pg_catalog.min(line) as line, pg_catalog.min(line) filter (where needs_no_turn) as open_line
+      from pg_catalog.unnest(p_places) place
+      cross join lateral (
+        select :schema.job_line(scope, lined_at = due_at) as line from :schema.operation
+        where kind = p_kind[place] and kind_version = p_version[place] and lined_at is not null and due_at is not null
+          and :schema.job_line(scope, lined_at = due_at) > passed.line and pg_catalog.timezone('UTC', due_at) between p_from and v_to
+        order by 1 limit 1
+      ) first
+      cross join lateral (
+        select p_version[place] < 0 or p_has_overtaking and (
+          select true from :schema.operation
+          where kind = p_kind[place] and kind_version = p_version[place] and (head_start_ms is not null or is_admitted)
+            and due_at is not null and :schema.job_line(scope, lined_at is not null) = first.line and (is_admitted is true) = (select true)
+            and :schema.job_rank(due_at, head_start_ms) <= v_to and pg_catalog.timezone('UTC', due_at) between p_from and v_to
+          order by :schema.job_rank(due_at, head_start_ms) limit 1) as needs_no_turn
+      ) jobs
+    ) next
+    cross join lateral (
+      select pg_catalog.max(turn_at) + coalesce(pg_catalog.max(turn_ms), p_turn_ms) * interval '1 millisecond' as at
+      from :schema.control where part in ('tenant', 'turn') and name = p_name || ' ' || next.line
+    ) turn
+    where passed.count < p_limit and turn.at > p_now and next.open_line is distinct from next.line and (next.line > p_last) is not true
+  )
+  select pg_catalog.max(count), pg_catalog.max(line), pg_catalog.min(turn_at) into r_count, r_last_line, r_turn_at from passed;
 end
 $function$;
 

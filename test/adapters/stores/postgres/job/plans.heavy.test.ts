@@ -95,7 +95,15 @@ afterAll(() => database.close())
 
 const lease = { id: randomUUID(), token: randomUUID(), fence: 1n }
 const job = newJob({ kind: 'k1', payload: '{}' })
-const insert = { ...familyValues(job), ...jobValues(job, '1', 1_000, 0), transactionId: null, mark: null, waits: true }
+const insert = {
+  ...familyValues(job),
+  ...jobValues(job, '1', 1_000, 0),
+  headStartMs: 1,
+  delayMaxMs: 1,
+  transactionId: null,
+  mark: null,
+  waits: true,
+}
 const outcome = outcomeValues(lease, recordOf(job))
 const step = stepValues(lease, newStep('s', { type: 'effect', effect: EFFECT }))
 const queueOfK1 = { kind: 'k1', version: 1, limit: 1_000 }

@@ -46,7 +46,7 @@ function claimOfTen(perScope: number) {
 const finish = () =>
   database.admin.query(`update effectively_once.operation
     set state = 'succeeded', due_at = null, lease_until = null, payload = null, expires_at = now() + '1 day'
-    where id = any((select running from effectively_once.control)::uuid[]) and lease_until is not null`)
+    where id = any((select running from effectively_once.control where part = 'kind')::uuid[]) and lease_until is not null`)
 
 /** The medians of some claims. The first claims of a connection also read the catalog. */
 async function measure(perScope: number, claims: number, finishes: boolean) {
@@ -96,4 +96,17 @@ test('the gauge passes no backlog, and reads a few pages for each held scope', a
     expect([plan['Actual Rows'], compiled]).toEqual([1_000, undefined])
     expect(plan['Shared Hit Blocks'] + plan['Shared Read Blocks']).toBeLessThan(pagesMax)
   }
+})
+
+test('a claim passes neither a backlog that waits for its rate, nor one to find a job with a head start', async () => {
+  await database.admin.query(`
+    delete from effectively_once.operation where scope <> '["flood"]' or fence > 0;
+    update effectively_once.operation set head_start_ms = 86400000 where id::text < '8'`)
+  await database.admin.query('vacuum analyze effectively_once.operation')
+  const few = expect.toSatisfy((pages: number) => pages <= 700)
+  expect(await measure(1_000, 5, true)).toEqual({ jobs: 10, pages: few })
+  const others = 'select from effectively_once.operation where fence > 0 and head_start_ms is null'
+  expect((await database.admin.query(others)).rowCount).toBe(0)
+  await database.jobs().tenants.set('mail', '["flood"]', { everyMs: 86_400_000 })
+  expect(await measure(1_000, 7, true)).toEqual({ jobs: 0, pages: few })
 })

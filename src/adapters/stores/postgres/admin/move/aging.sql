@@ -3,8 +3,9 @@
 -- Only for tests.
 with limits as (
   update :schema.control
-  set next_at = next_at - :ms::bigint * interval '1 millisecond', held_until = held_until - :ms::bigint * interval '1 millisecond'
-  where held_until is not null
+  set next_at = next_at - :ms::bigint * interval '1 millisecond', held_until = held_until - :ms::bigint * interval '1 millisecond',
+    turn_at = turn_at - :ms::bigint * interval '1 millisecond'
+  where held_until is not null or next_at > pg_catalog.now() or turn_at is not null
 ), calls as (
   update :schema.step
   set first_attempt_at = first_attempt_at - :ms::bigint * interval '1 millisecond',
@@ -15,6 +16,7 @@ with limits as (
 update :schema.operation
 set created_at = created_at - :ms::bigint * interval '1 millisecond',
   waits_until = waits_until - :ms::bigint * interval '1 millisecond',
+  lined_at = lined_at - :ms::bigint * interval '1 millisecond',
   due_at = coalesce(lease_until, due_at - :ms::bigint * interval '1 millisecond')
 where expires_at = 'infinity' and kind is not null;
 
