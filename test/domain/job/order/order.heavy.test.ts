@@ -56,6 +56,32 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   })
   afterAll(() => database.close())
   allCases(open)
+
+  test.for([undefined, 1])('a claim reads few of many jobs with a head start (perScope: %s)', async (perScope) => {
+    const shop = open()
+    const mails = mailerOf(shop, { scope: () => 'acme', limit: perScope && { perScope } })
+    await mails.startMany(
+      Array.from({ length: 600 }, (_, n) => ({ ...mails.job({ id: `mail-${n}` }), headStartMs: (n % 3) * 60_000 })),
+    )
+    if (perScope !== undefined) await mails.setLimit('acme', { perDay: 1 })
+    const limit = { name: mails.name, everyMs: 0, concurrency: undefined, perScope: 5, versions: [1, -1] }
+    const kinds = limit.versions.map((version) => ({
+      kind: mails.name,
+      version,
+      leaseMs: 600_000,
+      claimsMax: 10,
+      limit: perScope === undefined ? undefined : limit,
+    }))
+    const since = new Date()
+    await database.db.command({ profile: 2 })
+    for (let claims = 0; claims < 3; claims++) await shop.store.jobs.claimDue(kinds, 1)
+    await database.db.command({ profile: 0 })
+    const filter = { ts: { $gte: since }, 'command.hint': { $in: ['headStart', 'line', 'admitted'] } }
+    const reads = await database.db.collection('system.profile').find(filter).toArray()
+    expect(Math.max(...reads.map(({ keysExamined }) => keysExamined))).toSatisfy(
+      (keys: number) => keys > 0 && keys < 100,
+    )
+  })
 })
 
 test('during a deploy, a process of the last release adds jobs in turns, and its worker keeps the new order and the rate of a tenant', async () => {

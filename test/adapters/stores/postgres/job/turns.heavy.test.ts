@@ -110,3 +110,15 @@ test('a claim passes neither a backlog that waits for its rate, nor one to find 
   await database.jobs().tenants.set('mail', '["flood"]', { everyMs: 86_400_000 })
   expect(await measure(1_000, 7, true)).toEqual({ jobs: 0, pages: few })
 })
+
+test('each claim passes a thousand scopes that wait for their rate, and the next one goes on from there', async () => {
+  await add(3_000, 'n', "interval '-1 second'")
+  await database.admin.query(`
+    insert into effectively_once.control (part, name, scope, turn_ms, turn_at)
+    select part, 'mail ' || effectively_once.job_line(scope, true), scope, 86400000, now()
+    from effectively_once.operation, unnest('{tenant,turn}'::text[]) part
+    where scope not in ('["flood"]', '[7]')`)
+  let jobs = 0
+  for (let claims = 0; claims < 4; claims++) jobs += (await measure(1_000, 1, false))?.jobs ?? 0
+  expect(jobs).toBe(1)
+})
