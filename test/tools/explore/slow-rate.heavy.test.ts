@@ -1,6 +1,8 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { explore } from '../../../tools/explore/explore.ts'
 import { ofHandler } from './shop.ts'
+
+vi.setConfig({ testTimeout: 60_000 })
 
 test.for([{ perDay: 1 }, { perScope: { perDay: 1 } }])(
   'the clock jumps to the next turn of the limit %j',
@@ -13,5 +15,4 @@ test.for([{ perDay: 1 }, { perScope: { perDay: 1 } }])(
     await explore({ ...options, start, only: 'no fault' })
     expect(Math.round((Number(startsMs.at(-1)) - Number(startsMs.at(-2))) / 3_600_000)).toBe(24)
   },
-  60_000,
 )
