@@ -31,8 +31,14 @@ create table :schema.control (
   shared_at timestamptz,
   -- That claim had a slot but no turn for a job: its due time, less the kind's head start.
   waits_since timestamptz,
+  scope text,
+  -- The time between two turns: of a tenant, or of the kind and of each of its scopes, as the last claim has brought them.
+  turn_ms double precision,
+  scope_turn_ms double precision,
+  -- The last turn that the scope has taken.
+  turn_at timestamptz,
   constraint control_pkey primary key (part, name),
-  constraint control_part check (part = any (array['kind'::text, 'consumer'::text, 'scope'::text]))
+  constraint control_part check (part = any (array['kind'::text, 'consumer'::text, 'scope'::text, 'tenant'::text, 'turn'::text]))
 );
 
 -- From 0000_migration.sql
