@@ -93,7 +93,7 @@ export const HAS_DUE_TIME = { 'job.dueAt': { $type: 'date' } } as const
 const HAS_LINE = { 'job.line': { $type: 'string' }, 'job.dueAt': { $type: 'date' } } as const
 
 /** A query needs this filter to use the index `headStart`. */
-export const HAS_HEAD_START = { 'job.headStartMs': { $gt: 0 }, ...HAS_DUE_TIME } as const
+export const HAS_HEAD_START = { 'job.headStartMs': { $gt: 0 }, 'job.dueAt': { $type: 'date' } } as const
 
 /** With that of `line`, the filter of the index `admitted`. */
 export const IS_ADMITTED = { 'job.isAdmitted': true } as const
