@@ -29,10 +29,11 @@ export interface StartManyOptions extends StartOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-export const START_MANY_OPTIONS: OptionTable<StartManyOptions, 'signal'> = /* @__PURE__ */ new OptionTable(() => ({
-  ...START_OPTIONS.rows(),
-  signal: SIGNAL,
-}))
+export const START_MANY_OPTIONS: OptionTable<StartManyOptions, 'delayMaxMs' | 'signal'> =
+  /* @__PURE__ */ new OptionTable(() => ({
+    ...START_OPTIONS.rows(),
+    signal: SIGNAL,
+  }))
 
 /** For how many jobs `start` would have returned each word. */
 export type StartedMany = Readonly<Record<Started, number>>
@@ -103,11 +104,11 @@ function* untilAborted<Job>(jobs: Iterable<Job>, signal: AbortSignal | undefined
   }
 }
 
-/** A job may have a delay of its own. */
+/** A job may have a delay and a head start of its own. */
 function jobAndOptions<Job>(given: Job, options: StartOptions): [Job, StartOptions] {
   if (typeof given !== 'object' || given === null) throw new TypeError(`a job is an object, got ${describe(given)}`)
-  const { delayMs, ...job } = given as StartOptions
-  return [job as Job, delayMs === undefined ? options : { ...options, delayMs }]
+  const { delayMs = options.delayMs, headStartMs = options.headStartMs, ...job } = given as StartOptions
+  return [job as Job, { ...options, delayMs, headStartMs }]
 }
 
 class ManyStarts<Tx, Job> {
