@@ -1,5 +1,5 @@
 // Written by `npm run schema`, which raises the revision if the checksum of the functions has changed.
 export const REVISION = {
-  revision: 17,
-  checksum: 'ab098ba4a30ca25a28d25ceb0b36636f46d6e8bd31f537030eb1b10cc7fd82bd',
+  revision: 18,
+  checksum: '11551655f938a766593c861bc817f6667fb65a0755206110533c21cd8591d0a0',
 }
