@@ -60,7 +60,8 @@ export function cronSchedule(expression: string, options: ScheduleOptions = {}):
   refuseUnknownOptions('cronSchedule', options, ['timeZone'])
   const fields = parseCron(expression)
   const zone = zoneOf(options.timeZone ?? 'UTC')
-  const ticks = fields.hours.length === 24 ? everyHour : timesOfDay
+  const minutes = fields.hours.length === 24 ? everyHour : timesOfDay
+  const ticks = fields.seconds === undefined ? minutes : withSeconds(minutes, fields.seconds)
   return {
     expression,
     timeZone: zone.name,
@@ -81,6 +82,18 @@ export function cronSchedule(expression: string, options: ScheduleOptions = {}):
       }
       return found
     },
+  }
+}
+
+/** The named seconds of each minute that is due, so that both rules for a change of the clocks hold for them too. */
+function withSeconds(minutes: typeof timesOfDay, seconds: readonly number[]): typeof timesOfDay {
+  return function* (fields, zone, after) {
+    for (const minute of minutes(fields, zone, after - MINUTE_MS)) {
+      for (const second of seconds) {
+        const at = minute.at.getTime() + second * 1_000
+        if (at > after) yield { at: new Date(at), local: `${minute.local}:${String(second).padStart(2, '0')}` }
+      }
+    }
   }
 }
 

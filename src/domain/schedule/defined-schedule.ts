@@ -13,7 +13,7 @@ import type { Engine } from '../operation/engine.ts'
 import { progressOf } from '../progress/stream-identity.ts'
 import type { NeverStarted } from '../standstill/never-started.ts'
 import type { Schedule } from './cron-ticks.ts'
-import { SCHEDULER_OPTIONS, type SchedulerOptions } from './options.ts'
+import { rulesOf, SCHEDULER_OPTIONS, type SchedulerOptions } from './options.ts'
 import type { Scheduler, SchedulerSettings } from './scheduler.ts'
 import { scheduleOf } from './timing-options.ts'
 
@@ -105,11 +105,8 @@ function settingsOf<Tx, Payload>(name: string, options: SchedulerOptions<Tx, Pay
   const { catchUp, catchUpMaxMs, overlap, pollMs } = SCHEDULER_OPTIONS.read<typeof options>('once.schedule', options)
   if (typeof options.kind?.startIn !== 'function') throw new TypeError('once.schedule needs kind, from once.define()')
   if (options.payload === undefined) throw new TypeError('once.schedule needs payload (null if there is none)')
-  const times = { cron: options.cron, everyMs: options.everyMs, timeZone: options.timeZone }
+  const { times } = rulesOf('once.schedule', { ...options, catchUpMaxMs })
   const schedule = scheduleOf(times)
-  if (overlap !== 'beside' && catchUp === 'all') {
-    throw new TypeError(`once.schedule: overlap ${overlap} needs catchUp last or none`)
-  }
   const scope = options.scope ?? 'schedule'
   const identity = progressOf('schedule', scope, name)
   const isStated = options.catchUp !== undefined

@@ -45,7 +45,8 @@ export function missedByChange(schedule: Schedule, stored: Position, from: Date,
 /** If the clocks skip the time of `tick`, it is due at the end of the gap, and stands for all later times up to there. */
 export function mergedInto({ cron, timeZone }: Times, tick: Tick): MissedTicks | undefined {
   if (cron === undefined || timeZone === undefined) return undefined
-  const named = new Date(`${tick.local}Z`)
+  // The later seconds of its own minute have ticks of their own.
+  const named = new Date(`${tick.local.slice(0, 16)}:59.999Z`)
   const shown = new Date(tick.at.getTime() + zoneOf(timeZone).offsetAt(tick.at.getTime()))
   if (shown <= named) return undefined
   const merged = cronSchedule(cron).between(named, shown, COUNT_MAX)

@@ -8,8 +8,7 @@
 
 import type { JobRecord } from '../../contracts/store/job/job-store.ts'
 import type { EndAnswer } from '../act/end.ts'
-import { kinds } from '../job/kind.ts'
-import { endSuperseded, type Superseded } from '../job/replace/superseded.ts'
+import { endSuperseded, type OfKind, type Superseded } from '../job/replace/superseded.ts'
 import type { Engine } from '../operation/engine.ts'
 import { identify, type ScopeInput } from '../operation/identity.ts'
 import { RETENTION_DEFAULT_MS } from '../retention/bounds.ts'
@@ -41,12 +40,12 @@ export function waitsForPerson({ state, dueInMs }: Pick<JobRecord, 'state' | 'du
 export async function endEarlier<Tx>(
   engine: Engine<Tx>,
   tx: Tx,
-  kind: object,
+  ofKind: OfKind | undefined,
   earlier: Superseded,
   by: string,
 ): Promise<EndAnswer> {
   if (earlier.job.state === 'parked') return 'kept'
   // A user's wrapper of a kind has no settings.
-  const ofKind = kinds.get(kind)?.settings ?? { retentionMs: RETENTION_DEFAULT_MS }
-  return await endSuperseded(engine.store.jobs, ofKind, earlier, { by, mayFinish: false, tx })
+  const settings = ofKind ?? { retentionMs: RETENTION_DEFAULT_MS }
+  return await endSuperseded(engine.store.jobs, settings, earlier, { by, mayFinish: false, tx })
 }

@@ -14,10 +14,10 @@ export interface Times {
 }
 
 /** @throws {TypeError} The options contradict each other or cannot be read. */
-export function scheduleOf({ cron, everyMs, timeZone }: Times): Schedule {
+export function scheduleOf({ cron, everyMs, timeZone }: Times, where = 'once.schedule'): Schedule {
   if (cron !== undefined && everyMs === undefined) return cronSchedule(cron, { timeZone })
   if (everyMs === undefined || cron !== undefined || timeZone !== undefined) {
-    throw new TypeError('once.schedule takes either cron (with timeZone) or everyMs')
+    throw new TypeError(`${where} takes either cron (with timeZone) or everyMs`)
   }
   return everySchedule(everyMs)
 }

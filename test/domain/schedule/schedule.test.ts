@@ -225,6 +225,20 @@ test.each(cases)('$what: $cron in $zone', ({ cron, zone, from, to, due, local })
   if (local !== undefined) expect(found.map((tick) => tick.local)).toEqual(local)
 })
 
+test('a sixth field names the seconds, also where the clocks skip or repeat a time', () => {
+  const of = (cron: string, from: string, to: string) =>
+    ticks(cron, 'Europe/Berlin', from, to).map(
+      ({ at, local }) => `${at.toISOString().slice(11, 19)} ${local.slice(11)}`,
+    )
+  expect(of('*/20 * * * * *', '2026-06-01T10:00:20Z', '2026-06-01T10:01:00Z')).toEqual([
+    '10:00:40 12:00:40',
+    '10:01:00 12:01:00',
+  ])
+  expect(of('15 30 2 * * *', '2026-03-29T00:00Z', '2026-03-29T12:00Z')).toEqual(['01:00:15 02:30:15'])
+  expect(of('15 30 2 * * *', '2026-10-25T00:00Z', '2026-10-25T12:00Z')).toEqual(['00:30:15 02:30:15'])
+  expect(of('5 0 9 * * mon', '2026-06-01T00:00Z', '2026-06-07T00:00Z')).toEqual(['07:00:05 09:00:05'])
+})
+
 describe('each tick once', () => {
   const zones = fc.constantFrom(
     'UTC',
@@ -367,7 +381,8 @@ describe('each tick once', () => {
 test.each([
   '',
   '* * * *',
-  '* * * * * *',
+  '* * * * * * *',
+  '60 * * * * *',
   '60 * * * *',
   '* 24 * * *',
   '* * 0 * *',

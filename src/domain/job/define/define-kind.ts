@@ -51,6 +51,7 @@ import {
 } from '../kind.ts'
 import { batchingOf, handlerOfOne } from '../kind-options/batch.ts'
 import { costMs, declareLimit } from '../kind-options/limit.ts'
+import type { KindSchedules } from '../kind-schedules.ts'
 import { refuseRepeatable, refuseWhenExists } from '../naming/fresh-key.ts'
 import { Naming, type NamingOptions } from '../naming/naming.ts'
 import { type LeaseSettings, WAIT_OPTIONS } from '../options.ts'
@@ -69,6 +70,9 @@ import { deliveriesOf } from '../wait/deliver.ts'
 import { signalsOf } from '../wait/kind-methods.ts'
 import { handlerCountsOf, handlersOf } from './handlers.ts'
 
+/** `once.define` adds those methods, because schedules build on jobs. */
+type WithoutSchedules<Tx, Payload, Result> = Omit<KeyedKind<Tx, Payload, Result>, keyof KindSchedules<Payload>>
+
 const isChange = (started: Started): boolean => started !== 'exists'
 
 export function defineKind<Tx, Payload, Result>(
@@ -77,7 +81,7 @@ export function defineKind<Tx, Payload, Result>(
   name: string,
   declared: LiveKindOptions<Tx, Payload, unknown>,
   isRefund = false,
-): KeyedKind<Tx, Payload, Result> {
+): WithoutSchedules<Tx, Payload, Result> {
   if (typeof name !== 'string' || !KIND_NAME.test(name)) {
     throw new TypeError(`once.define: the name of a kind takes 1 to 100 letters, digits and . _ -, got ${shown(name)}`)
   }
@@ -200,7 +204,7 @@ export function defineKind<Tx, Payload, Result>(
     )
   }
   const receiving = { engine, wake, kind: name, ring, naming, refunds }
-  const kind: KeyedKind<Tx, Payload, Result> = {
+  const kind: WithoutSchedules<Tx, Payload, Result> = {
     name,
     version: settings.version,
     job: (payload) => ({ ...naming.ofPayload(payload), payload }),
