@@ -36,6 +36,7 @@ grant select (seq, owner, created_at, due_at) on inbox_waiting to shop_read;
 grant select (mark_id, received_at, quarantined_at) on inbox_quarantine to shop_read;
 grant select (part, name, paused_until, paused_at, actor, next_at, versions, running, per_scope, held_until, held_by, held_for)
   on control to shop_read;
+grant select (kind, due_at, is_listed, position) on schedule to shop_read;
 grant select (at, actor, act) on audit to shop_read;
 grant select on job_latest, migration, outbox_lane, outbox_slot, process, progress, repeat, route to shop_read;
 -- This function writes with its owner's rights.

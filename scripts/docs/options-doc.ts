@@ -35,7 +35,7 @@ import { OUTBOX_OPTIONS } from '../../src/domain/outbox/options.ts'
 import { REFUND_OPTIONS } from '../../src/domain/payment/refund-kind.ts'
 import { RELAY_OPTIONS } from '../../src/domain/relay/options.ts'
 import { HORIZON_OPTIONS } from '../../src/domain/retention/retry-horizon-check.ts'
-import { SCHEDULER_OPTIONS } from '../../src/domain/schedule/options.ts'
+import { KIND_SCHEDULE_OPTIONS, SCHEDULER_OPTIONS } from '../../src/domain/schedule/options.ts'
 import { ROUTE_OPTIONS } from '../../src/http/option-table.ts'
 import { WEBHOOK_OPTIONS } from '../../src/http/webhook/options.ts'
 import { ONCE_OPTIONS } from '../../src/once/create-once.ts'
@@ -114,6 +114,10 @@ const SECTIONS: readonly Section[] = [
     title: 'once.schedule',
     options: ['src/domain/schedule/options.ts', 'SchedulerOptions', SCHEDULER_OPTIONS],
     events: ['src/domain/schedule/events.ts', 'SchedulerEvent'],
+  },
+  {
+    title: 'kind.schedule',
+    options: ['src/domain/job/kind-schedules.ts', 'KindScheduleOptions', KIND_SCHEDULE_OPTIONS],
   },
   {
     title: 'once.relay',

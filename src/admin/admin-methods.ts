@@ -38,6 +38,7 @@ import { resolve } from './repair/resolve.ts'
 import { restored } from './repair/restored.ts'
 import { retire } from './repair/retire-schedule.ts'
 import { signal } from './repair/signal.ts'
+import { listSchedules, unschedule } from './repair/stored-schedules.ts'
 import { undo } from './repair/undo.ts'
 import { resendDeadLetters } from './resend/dead-letters.ts'
 import { published } from './resend/list-published-events.ts'
@@ -109,6 +110,8 @@ export function createAdminMethods<Tx>(
     purge: (options) => reading(() => purge(engine, options)),
     retire: (reference) => reading(() => retire(engine, reference)),
     catchUp: (...given) => acting('catchUp', given, () => reading(() => catchUp(engine, ...given))),
+    schedules: (filter) => reading(() => listSchedules(engine, filter)),
+    unschedule: (...given) => acting('unschedule', given, () => reading(() => unschedule(engine, ...given))),
     erase: (...given) => acting('erase', given, () => reading(() => erase(engine, ...given))),
     adopt: async (options) => waking(relays, await acting('adopt', [options], () => adopt(store, options))),
     resetCopy: (options) => acting('resetCopy', [options], () => resetCopy(store, options)),

@@ -48,6 +48,8 @@ const LATER = [
   'purge',
   'retire',
   'catchUp',
+  'schedules',
+  'unschedule',
   'erase',
   'adopt',
   'resetCopy',

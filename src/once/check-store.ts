@@ -48,6 +48,7 @@ function absent(owner: unknown, members: readonly string[]): string[] {
 }
 
 const INTERNAL: Record<keyof InternalParts, true> = {
+  schedules: true,
   inspector: true,
   finder: true,
   callFinder: true,

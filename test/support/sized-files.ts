@@ -26,6 +26,8 @@ export const THREE_SIZES: readonly string[] = [
   'crash/inbox-kill.heavy',
   'crash/relay.heavy',
   'domain/job/kill.heavy',
+  'domain/schedule/stored/kills.heavy',
+  'domain/schedule/stored/stored.heavy',
   'domain/job/kill-pairs.heavy',
   'released/cosmos.heavy',
   'released/databases.heavy',

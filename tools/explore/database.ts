@@ -168,6 +168,10 @@ export class Database {
     return (await this.#run(`select from ${this.#schema}.outbox limit 1`)).length > 0
   }
 
+  async hasSchedules(): Promise<boolean> {
+    return (await this.#run(`select from ${this.#schema}.schedule limit 1`)).length > 0
+  }
+
   async #refill(inserts: readonly string[]): Promise<void> {
     this.#version = undefined
     const ties = `select from ${this.#schema}.operation where kind is not null group by created_at having count(*) > 1`

@@ -487,6 +487,7 @@ export class Run {
     const cause = beyondRepair ?? 'has throttled every attempt of a call'
     if (!isChecked) this.leftOut.add(`the books after the provider ${cause}, which is listed for a person`)
     if (schedulesOf(engine).schedules.size > 0) this.leftOut.add('the ticks of `once.schedule`')
+    if (await this.#world.database.hasSchedules()) this.leftOut.add('the ticks of `kind.schedule`')
     if (await this.#world.database.hasMessages())
       this.leftOut.add('messages in the outbox, because `app` does not call once.listen')
   }

@@ -50,6 +50,7 @@ const DEEDS: ReadonlyMap<string, string> = new Map(
     'consumer.pause': 'paused the consumer',
     'consumer.resume': 'resumed the consumer',
     'schedule.catchUp': 'queued the missed ticks',
+    'schedule.remove': 'removed stored schedules',
     'schedule.dismiss': 'dismissed the missed ticks',
     'database.account': 'accepted the lost commits',
     'database.adopt': 'adopted the database',

@@ -10,10 +10,12 @@ import type { AuditedError, MessagePlace, StoredMessage } from '../../contracts/
 import { isAcceptedJob } from '../../domain/job/naming/accepted-by-route.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { identify, type ScopeInput, scopeParts } from '../../domain/operation/identity.ts'
+import { scopeStartOf } from '../../domain/schedule/stored/rows.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
 import { checkAct } from '../actor-and-reason.ts'
 import { audit } from '../audit/audit.ts'
 import { checkId } from '../reference.ts'
+import { removeSchedules } from '../repair/stored-schedules.ts'
 import { EraseBatches, type EraseReport } from './batches.ts'
 import { eraseAcceptedBy, eraseKey, isSender } from './by-key.ts'
 import { checkMatches, Matcher, type MessageMatch, refuseBomOrLineBreak } from './customer-match.ts'
@@ -24,7 +26,7 @@ import { ERASE_OPTIONS, type EraseOptions } from './options.ts'
 /** Whose data to erase. It needs `scope` or `id`, `messages`, or both. */
 export interface EraseReference {
   /**
-   * The operations, requests and jobs whose scope begins with these parts: `'acme'` includes `['acme', 'POST /orders']`.
+   * The operations, requests, jobs and stored schedules whose scope begins with these parts: `'acme'` includes `['acme', 'POST /orders']`.
    *
    * @remarks
    * A route's scope is its option `scope`, followed by the route. A webhook's scope is its option `scope`, followed by a part such as
@@ -62,6 +64,11 @@ export async function erase<Tx>(
   if (key !== undefined && engine.traits.partitioned === true)
     throw new TypeError('a partitioned store cannot erase by key')
   const batches = new EraseBatches(eraser, dryRun ? undefined : { actor, reason }, batchRows, signal)
+  // First, so that no tick adds a job behind the search.
+  if (parts !== undefined && key === undefined) {
+    const act = dryRun ? undefined : { actor, reason }
+    batches.schedules = await removeSchedules(engine, { scopeStart: scopeStartOf(parts) }, act, signal)
+  }
   if (id === AUDIT_ID) await eraseAudit(batches)
   else if (id !== undefined) await eraseId(batches, id)
   else if (parts !== undefined && key === undefined) await eraseScope(batches, parts)

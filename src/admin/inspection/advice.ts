@@ -141,8 +141,9 @@ export const FINDING_STEPS: Record<FindingState, NextStep> = {
     command('purge'),
   ],
   'schedule-late': [
-    'A due tick has not been started. Start the schedule; if it runs, read its log. If you have removed it on purpose',
+    'A due tick has not been started. Start the schedule, or for stored schedules a worker of their kind; if it runs, read its log. To retire a schedule that you have removed, or to see the stored ones',
     command('retire NAME'),
+    command('schedules --kind NAME'),
   ],
   'schedule-shared': [
     'This schedule waits, because a living process has it with another kind. A deploy ends that. If these are two services, give each its own schema',

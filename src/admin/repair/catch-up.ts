@@ -18,11 +18,12 @@ import { OnceError } from '../../shared/errors.ts'
 import { describe, refuseUnknownOptions } from '../../shared/options.ts'
 import { checkAct, type DryRunOptions, flagOf } from '../actor-and-reason.ts'
 import { explain } from './read-state-for-notice.ts'
+import { auditIn, takeListedTicks } from './stored-schedules.ts'
 
 export interface CatchUpReference {
-  /** The name of the schedule. */
+  /** The name of the schedule, or the kind of stored schedules. */
   readonly schedule: string
-  /** Only the schedule of this scope. Default: those of every scope. */
+  /** Only the schedule of this scope, or the stored ones of this tenant. Default: those of every scope. */
   readonly scope?: ScopeInput | undefined
 }
 
@@ -62,6 +63,9 @@ export async function catchUp(
     const isMeant = line.name === schedule && (only ?? line.id) === line.id
     if (isMeant && listedIn(line.stored).length > 0) taken.push(...(await take(engine, line, act)))
   }
+  const entry = act.dryRun ? undefined : { ...act, act: auditNameOf(act) }
+  const stored = await takeListedTicks(engine, { kind: schedule, scope }, act.dismiss ? dismissed : queued, entry)
+  for (const range of stored) taken.push(range)
   const done = act.dismiss ? 'dismissed' : 'queued'
   const answer = taken.length === 0 ? 'notFound' : done
   const found = taken.length === 0 ? [] : [`Ticks: ${textOf(taken)}.`]
@@ -82,17 +86,19 @@ async function take(
     if (stored === undefined) return []
     const { taken, position } = dismiss ? dismissed(stored) : queued(stored)
     if (taken.length === 0 || dryRun) return taken
-    const detail = JSON.stringify({ id, ticks: textOf(taken) })
-    const audit = [{ act: dismiss ? 'schedule.dismiss' : 'schedule.catchUp', subject: name, actor, reason, detail }]
+    const entry = { act: auditNameOf({ dismiss }), subject: name, actor, reason }
     const work = async ({ tx }: { readonly tx: unknown }) => {
-      // A change of no job is the stores' way to write to the audit log in a given transaction. (I16)
-      await engine.store.jobs.change({ doing: 'auditing missed ticks' }, () => ({ answer: null, audit }), tx)
+      await auditIn(engine, tx, entry, { id, ticks: textOf(taken) })
       return { position: JSON.stringify(position) }
     }
     const ended = await advance(engine, { id, scope, name }, record, work, { whenInProgress: 'wait' })
     if (ended === 'advanced') return taken
   }
   throw new OnceError('OPERATION_IN_PROGRESS', `${WHERE}: the schedule "${name}" keeps moving on`)
+}
+
+function auditNameOf({ dismiss }: Pick<CatchUpOptions, 'dismiss'>): string {
+  return dismiss ? 'schedule.dismiss' : 'schedule.catchUp'
 }
 
 function dismissed(position: Position) {

@@ -23,6 +23,7 @@ import type { Act } from './admin-act.ts'
 import type { ControlStore } from './pauses-and-limits.ts'
 import type { ProcessStore } from './process-rows.ts'
 import type { RepeatStore } from './repeat-counts.ts'
+import type { ScheduleStore } from './schedule-rows.ts'
 
 /** The mark of a store of this package, and of its `jobs`. */
 export interface Shipped {
@@ -36,7 +37,9 @@ export function shippedJobs<Jobs extends object>(jobs: Jobs): Jobs & Shipped {
 }
 
 /** @internal */
-export interface InternalParts {
+export interface InternalParts<Tx = unknown> {
+  /** Loads the schedules of `kind.schedule`, which is refused without them. */
+  schedules?(): Promise<ScheduleStore<Tx>>
   /** Loads the read-only questions of operators. Without it, `list` says that it is incomplete. */
   inspector?(): Promise<Inspector>
   /** Loads the searches of `once.admin.find`. Without it, an operation is found only by its exact name. */

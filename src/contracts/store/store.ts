@@ -64,6 +64,6 @@ export interface Store<Tx> extends WithJobs {
 }
 
 /** @internal The build leaves this declaration out, so users see only the one above. */
-export interface Store<Tx> extends InternalParts, Partial<Shipped> {
+export interface Store<Tx> extends InternalParts<Tx>, Partial<Shipped> {
   readonly jobs: JobStore<Tx> & Shipped
 }

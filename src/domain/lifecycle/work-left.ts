@@ -47,10 +47,18 @@ export async function workLeft<Tx>(engine: Engine<Tx>, own: Own, pastTicksMs: nu
     for (const { reason, dueAt } of firsts.values())
       if (reason !== 'no-handler' && reason !== 'quarantined') messagesAtMs.push(dueAt.getTime())
   }
-  const jobs = await nextJobs(
+  const queued = await nextJobs(
     store,
     ({ kind, version }) => hasKind(own.kinds, kind, version) && !isAmong(pauses, { part: 'kind', name: kind }),
   )
+  const stored = await (await store.schedules?.())?.firstDue()
+  // A stored schedule that is due counts as the job that it is about to start.
+  const jobs = [
+    ...queued,
+    ...(stored?.rows ?? [])
+      .filter(({ kind }) => own.kinds.some(({ name }) => name === kind))
+      .map(({ kind, dueAtMs }) => ({ kind, inMs: dueAtMs - Number(stored?.nowMs) })),
+  ]
   const { schedules } = schedulesOf(engine)
   // The clock is read last, so that a message that became due during the other reads counts as due.
   const nowMs = messagesAtMs.length + schedules.size === 0 ? 0 : await storeTimeMs(engine)

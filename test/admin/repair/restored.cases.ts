@@ -5,6 +5,7 @@ import type { RestoredOptions } from '../../../src/admin/repair/restored.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { createOnce, found, type JobMessage, type LiveOp, notApplied, rejected } from '../../../src/index.ts'
 import { ACT } from '../../adapters/stores/postgres/moves.ts'
+import { rewind } from '../../domain/schedule/stored/rewind.ts'
 import { eventually } from '../../support/eventually.ts'
 import { readsKey } from '../../support/reads-key.ts'
 
@@ -259,6 +260,19 @@ export function restoredTests(open: () => Promise<Database>): void {
     const window = { ...lost(), fromMs: lastMs - 2.5 * HOUR, toMs: lastMs - HOUR, confirm: true }
     expect(await once.admin.restored(window)).toMatchObject({ ticks: 3 })
     await schedule().start()
+    await drain()
+    expect((await states()).filter((job) => job === 'bill unknown')).toHaveLength(3)
+    expect(calls).not.toEqual([])
+  })
+
+  test('the ticks of a stored schedule up to the end of the window are in doubt too', async () => {
+    const { once, calls, send, states, drain } = await scene()
+    const kind = once.define('bill', { handler: (op: Op) => send(op, 'bill') })
+    await kind.schedule('hourly', { payload: null, everyMs: HOUR, catchUp: 'all' })
+    const lastMs = Math.floor(Date.now() / HOUR) * HOUR
+    await rewind(once, kind.name, lastMs - 4 * HOUR)
+    const window = { ...lost(), fromMs: lastMs - 2.5 * HOUR, toMs: lastMs - HOUR, confirm: true }
+    expect(await once.admin.restored(window)).toMatchObject({ ticks: 3 })
     await drain()
     expect((await states()).filter((job) => job === 'bill unknown')).toHaveLength(3)
     expect(calls).not.toEqual([])

@@ -13,7 +13,7 @@ type Flags = ActFlags & { readonly scope?: string; readonly dismiss?: boolean; r
 
 export function catchUp(program: Command, io: CliIo): void {
   actOptions(program.command('catch-up <schedule>').description('start the jobs of missed ticks'))
-    .option('--scope <scope>', 'only the schedule of this scope')
+    .option('--scope <scope>', 'only the schedule of this scope, or the stored ones of this tenant')
     .option('--dismiss', 'drop the ticks instead')
     .option('--dry-run', 'show the ticks, change nothing')
     .action((schedule: string, flags: Flags) => {

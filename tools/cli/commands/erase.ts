@@ -150,7 +150,8 @@ function printReport(report: EraseReport, { reference, source }: Selection, { dr
   const place = source === undefined ? '' : `line ${source.line}, ${quoted(source.id)}: `
   if (complete && noMatch) return io.out(place + NO_MATCH)
   const audit = reference.id === AUDIT_ID ? 'the error texts of the audit, ' : ''
-  const counts = `${report.operations} operations and ${report.messages} messages`
+  const schedules = report.schedules === undefined ? '' : `${report.schedules} schedules, `
+  const counts = `${schedules}${report.operations} operations and ${report.messages} messages`
   io.out(`${place}${dryRun === true ? 'would erase' : 'erased'} ${audit}${counts}`)
   if (leftCount > 0) {
     const rows = left.map(({ of, id, reason, next = null }) => [of, id, reason, next])

@@ -36,8 +36,9 @@ export function resetCopy(program: Command, io: CliIo): void {
     })
 }
 
-function noticeOf({ answer, outbox, inbox, operations }: CopyReset, environment: string): string {
-  const work = `${outbox} unpublished messages, ${inbox} messages of consumers and ${operations} unfinished operations`
+function noticeOf({ answer, outbox, inbox, operations, schedules }: CopyReset, environment: string): string {
+  const stored = schedules === undefined ? '' : `${schedules} stored schedules, `
+  const work = `${stored}${outbox} unpublished messages, ${inbox} messages of consumers and ${operations} unfinished operations`
   switch (answer) {
     case 'reset':
       return `Deleted ${work}. The database now belongs to ${environment}`

@@ -24,6 +24,7 @@ import { MemoryProgress } from './progress.ts'
 import { MemoryRecords } from './records.ts'
 import { memoryRepairs } from './repairs.ts'
 import { MemoryRoutes } from './routes.ts'
+import { MemorySchedules } from './schedules.ts'
 import type { Audit } from './unaccounted.ts'
 import { undoLogOf } from './undo-log.ts'
 
@@ -54,6 +55,7 @@ export function memory(): MemoryStore {
   const jobs = new MemoryJobs(operations, audit)
   const inbox = new MemoryInbox(operations, audit)
   const progress = new MemoryProgress(database, (tx) => operations.assertTransaction(tx))
+  const schedules = new MemorySchedules(operations)
   const processes = memoryProcesses(database)
   const wipe = async (keptStreams: readonly string[]) => {
     const tables = [
@@ -61,6 +63,7 @@ export function memory(): MemoryStore {
       inbox.versions,
       inbox.purgedUntil,
       controlTable(database),
+      schedules.rows,
     ]
     for (const table of [...tables, operations.records, jobs, undoLogOf(database)]) table.clear()
     for (const list of [outbox.history, outbox.audit]) list.length = 0
@@ -77,6 +80,7 @@ export function memory(): MemoryStore {
     inbox,
     jobs: shippedJobs(jobs),
     progress,
+    schedules: async () => schedules,
     references: { secret: async () => secret, isOlder: async () => false },
     routes: new MemoryRoutes(),
     inspector: async () => memoryInspector({ records: operations.records, jobs, outbox, inbox }),

@@ -42,6 +42,7 @@ import { OutboxCalls } from './outbox/snapshot-calls.ts'
 import { mongoOutbox } from './outbox/store.ts'
 import { PROGRESS } from './progress/documents.ts'
 import { MongoProgress } from './progress/store.ts'
+import { SCHEDULES } from './schedule/documents.ts'
 import { AUDIT } from './schema/audit-log-documents.ts'
 import { checkDeployment, checkSchema } from './schema/check.ts'
 import { type CollectionDeclaration, merged } from './schema/collection-declaration.ts'
@@ -68,6 +69,7 @@ export const COLLECTIONS: readonly CollectionDeclaration[] = /* @__PURE__ */ mer
   MESSAGES,
   LANES,
   CONTROLS,
+  SCHEDULES,
 ])
 
 const TRAITS: StoreTraits = { asksFirst: true, conflictsAtOnce: true, detectsOtherPayload: false, showsRunning: false }
@@ -116,6 +118,7 @@ export function storeOn(
     checks: async () => (await import('./admin/checks.ts')).mongoChecks(database, COLLECTIONS),
     processes: async () => (await import('./admin/processes.ts')).mongoProcesses(database),
     controls: async () => (await import('./control/store.ts')).mongoControls(database),
+    schedules: async () => (await import('./schedule/store.ts')).mongoSchedules(database),
     repeats: async () => (await import('./admin/repeats.ts')).mongoRepeats(database),
     evidence: async () => (await import('./admin/repair-evidence.ts')).mongoEvidence(database),
     eraser: async () => (await import('./admin/erasure/eraser.ts')).mongoEraser(database),

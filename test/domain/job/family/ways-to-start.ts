@@ -22,7 +22,7 @@ interface Starter {
 }
 
 export interface WayToStart extends Row {
-  readonly kind?: 'refund' | 'keyless'
+  readonly kind?: 'refund' | 'keyless' | 'ofTenant'
   /** The cancel of its starter stops it. */
   readonly isChild?: true
   start(start: Start): Promise<Starter>
@@ -96,6 +96,15 @@ export const WAYS_TO_START: Readonly<Record<string, WayToStart>> = {
       return { starter: { id: await s.waitingId() } }
     },
   },
+  "stored schedule's tick": {
+    kind: 'ofTenant',
+    exempt: { encryption: PLAIN, 'cancel of the starter': 'a tick has no starter' },
+    async start(s) {
+      await s.caused.schedule('yearly', { cron: '0 0 1 1 *', payload: PAYLOAD })
+      for (const stored of (await s.caused.schedules()).schedules) await passTick(s.once, s.caused, stored)
+      return { starter: { id: await s.waitingId() } }
+    },
+  },
   'add without a key, in a route': { kind: 'keyless', start: (s) => s.route({}, () => s.caused.add(PAYLOAD)) },
   'add without a key, in a step': {
     kind: 'keyless',
@@ -160,7 +169,8 @@ export class Start extends Scene {
       await op.memo('apply', () => this.apply(op.id))
       return SECRET
     }
-    const naming = way.kind === undefined && { key: () => PAYLOAD.id }
+    const naming =
+      way.kind === 'ofTenant' ? { scope: () => this.tenant } : way.kind === undefined && { key: () => PAYLOAD.id }
     this.caused =
       way.kind === 'refund'
         ? this.once.defineRefund(this.kindName, { handler, encryption: null, ...early })

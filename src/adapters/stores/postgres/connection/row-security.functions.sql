@@ -16,7 +16,7 @@ begin
       -- The schema may also hold tables of the application.
       and c.relname in ('audit', 'control', 'doubt', 'inbox', 'inbox_body', 'inbox_quarantine', 'inbox_version', 'inbox_waiting', 'job_event',
         'job_latest', 'ledger_entry', 'ledger_movement', 'migration', 'operation', 'outbox', 'outbox_history', 'outbox_kept', 'outbox_lane',
-        'outbox_parked', 'outbox_quarantine', 'outbox_slot', 'progress', 'route', 'secret', 'step', 'unaccounted', 'undo')
+        'outbox_parked', 'outbox_quarantine', 'outbox_slot', 'progress', 'route', 'schedule', 'secret', 'step', 'unaccounted', 'undo')
       and pg_catalog.row_security_active(c.oid)
       and exists (
         select from (values ('r', 'select'), ('w', 'update'), ('d', 'delete')) as command (letter, privilege)

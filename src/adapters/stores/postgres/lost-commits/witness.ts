@@ -42,7 +42,7 @@ interface WriterState {
 type Row = Record<string, unknown>
 
 /** The parts of a store that a check uses. */
-export interface WitnessHost extends Pick<Store<unknown>, 'progress'> {
+export interface WitnessHost extends Pick<Store<unknown>, 'progress' | 'schedules'> {
   readonly pool: PgPool
   readonly settings: PostgresSettings
 }

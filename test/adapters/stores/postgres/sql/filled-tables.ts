@@ -41,6 +41,7 @@ const TABLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   job_latest: {},
   unaccounted: { found_at: AT, accounted_at: unfinished('null', AT) },
   progress: {},
+  schedule: { kind: 'n % 7', is_listed: 'n % 500 = 0' },
   outbox: EVENT,
   outbox_kept: EVENT,
   outbox_parked: { ...EVENT, reason: `'behind'`, next_at: unfinished(AT) },

@@ -44,6 +44,8 @@ const BY_NAME: Readonly<Record<string, string>> = {
   'ledger.post accounts': '{cash,sales}',
   'ledger.post currencies': '{EUR,EUR}',
   'ledger.post amounts': '{5,-5}',
+  'schedule.move moves': '[]',
+  'schedule.remove ids': '[]',
   'restore.skip name': 'effectively_once.outbox_seq_seq',
 }
 

@@ -52,7 +52,7 @@ begin
   end if;
   return :schema.copy_is_loading()
     or exists (select from :schema.operation where expires_at = 'infinity')
-    or exists (select from :schema.progress where scope like '["schedule",%')
+    or exists (select from :schema.progress where scope like '["schedule",%') or exists (select from :schema.schedule)
     or exists (select from :schema.outbox) or exists (select from :schema.outbox_parked)
     or exists (select from :schema.outbox_quarantine) or exists (select from :schema.outbox_kept)
     or exists (select from :schema.inbox_waiting) or exists (select from :schema.inbox_quarantine)

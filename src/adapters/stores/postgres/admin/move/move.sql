@@ -78,7 +78,8 @@ select exists (select from :schema.outbox_lane where lease_until > pg_catalog.cl
     + (select pg_catalog.count(*) from :schema.outbox_kept))::text as outbox,
   ((select pg_catalog.count(*) from :schema.inbox_waiting where reason <> 'quarantined')
     + (select pg_catalog.count(*) from :schema.inbox_quarantine))::text as inbox,
-  (select pg_catalog.count(*) from :schema.operation where expires_at = 'infinity')::text as operations;
+  (select pg_catalog.count(*) from :schema.operation where expires_at = 'infinity')::text as operations,
+  (select pg_catalog.count(*) from :schema.schedule)::text as schedules;
 
 -- name: move.delete_unfinished
 -- prepared: no
@@ -91,5 +92,6 @@ with pending as (delete from :schema.outbox),
   waiting as (delete from :schema.inbox_waiting),
   unprocessable as (delete from :schema.inbox_quarantine),
   discarded as (delete from :schema.undo),
+  scheduled as (delete from :schema.schedule),
   refused as (update :schema.operation set refused = null, refused_at = null, payload = null where refused_at is not null)
 delete from :schema.operation where expires_at = 'infinity';

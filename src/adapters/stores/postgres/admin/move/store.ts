@@ -97,6 +97,7 @@ export class PostgresMoves implements MoveStore, MoveChecks {
         outbox: Number(row['outbox']),
         inbox: Number(row['inbox']),
         operations: Number(row['operations']),
+        ...(Number(row['schedules']) > 0 && { schedules: Number(row['schedules']) }),
       }
       if (mayBeOriginal && row['in_use'] === true) return { answer: 'inUse', ...counts }
       if (dryRun) return { answer: 'dryRun', ...counts }

@@ -13,7 +13,7 @@ import type { PostgresMoves } from './store.ts'
 const APPEND_ONLY = ['ledger_movement', 'ledger_entry', 'audit']
 /** By name, because the application's tables may share the schema. Steps and events go with their operation. */
 const TABLES = `operation undo unaccounted repeat inbox inbox_waiting inbox_body inbox_quarantine inbox_version
-  outbox outbox_parked outbox_quarantine outbox_history outbox_kept outbox_slot control doubt server_report`.split(
+  outbox outbox_parked outbox_quarantine outbox_history outbox_kept outbox_slot control doubt server_report schedule`.split(
   /\s+/,
 )
 /** The line of progress that names the environment. */
