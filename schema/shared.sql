@@ -99,3 +99,34 @@ create table :schema.repeat (
 
 -- From 0035_repeat.sql
 create index repeat_last_at on :schema.repeat (last_at);
+
+-- From 0068_schedule.sql
+-- The schedules of `kind.schedule`.
+create table :schema.schedule (
+  -- The first 16 bytes of SHA-256 over kind, scope and key.
+  id uuid not null,
+  -- New with each write, so that only one of several workers moves the schedule on.
+  token uuid not null,
+  -- When a worker has to look at it next.
+  due_at timestamptz not null,
+  -- It has missed ticks, or cannot start its job.
+  is_listed boolean not null,
+  kind text collate "C" not null,
+  -- That of its jobs, as JSON text.
+  scope text collate "C" not null,
+  key text not null,
+  -- JSON text: its times and options, and how far it has come.
+  "position" text not null,
+  -- As in the row of a job, so it may be encrypted.
+  payload text not null,
+  constraint schedule_pkey primary key (id)
+);
+
+-- From 0068_schedule.sql
+create index schedule_due on :schema.schedule (kind, due_at);
+
+-- From 0068_schedule.sql
+create index schedule_listed on :schema.schedule (due_at) where is_listed;
+
+-- From 0068_schedule.sql
+create index schedule_scope on :schema.schedule (scope, id);

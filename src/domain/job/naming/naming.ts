@@ -92,7 +92,7 @@ export class Naming {
     if (scope !== undefined && !('scope' in given && scopeParts(given.scope).at(-1) === this.#kind))
       throw this.#mistake('adds its name to the scope, so name its job by { tenant, key }')
     if (!('scope' in given)) throw this.#mistake('takes the key of a job here, not its payload')
-    return given as JobName
+    return given
   }
 
   #named(given: unknown, tenant: ScopeInput | undefined): JobName {

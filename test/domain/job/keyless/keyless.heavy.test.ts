@@ -45,6 +45,6 @@ test('during a deploy, a worker of the last release runs a job with a fresh key'
   const mails = shopOn(postgres(pool)).once.define('mail', options)
   const job = mails.job({ to: 'ann', coupon: undefined })
   await mails.start(job)
-  await workOn({ once: old as Shop['once'] }, (old as Shop['once']).define('mail', options))
+  await workOn({ once: old }, old.define('mail', options))
   expect(await mails.outcomes([job.key])).toEqual([{ state: 'succeeded', value: { to: 'ann' } }])
 })

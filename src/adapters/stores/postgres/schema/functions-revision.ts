@@ -1,5 +1,5 @@
 // Written by `npm run schema`, which raises the revision if the checksum of the functions has changed.
 export const REVISION = {
-  revision: 18,
-  checksum: '11551655f938a766593c861bc817f6667fb65a0755206110533c21cd8591d0a0',
+  revision: 19,
+  checksum: '28a11c5a1869de27ce615d4fa2e14fc1419be35b300d5fba455f16990e7911e4',
 }
