@@ -56,7 +56,7 @@ test('I13: a round deletes from no other table than those of expired rows, and f
   const { round } = purger(postgres(root))
   await expired(root, 1)
   await round()
-  const usual = ['inbox', 'job_event', 'job_latest', 'operation', 'repeat', 'step', 'undo']
+  const usual = ['control', 'inbox', 'job_event', 'job_latest', 'operation', 'repeat', 'step', 'undo']
   expect(await tables()).toEqual(usual)
   await advance(root, HOUR_MS)
   await round(HOUR_MS)

@@ -40,7 +40,13 @@ test('source and declarations of the client compile with the types of a browser 
   using compiler = new API()
   // A name that only Node.js knows would not compile.
   const program = compiler.createProgram(['src/client/index.ts', 'dist/client/index.d.ts'], {
-    lib: ['lib.es2023.d.ts', 'lib.dom.d.ts', 'lib.dom.iterable.d.ts', 'lib.dom.asynciterable.d.ts'],
+    lib: [
+      'lib.es2023.d.ts',
+      'lib.es2026.typedarrays.d.ts',
+      'lib.dom.d.ts',
+      'lib.dom.iterable.d.ts',
+      'lib.dom.asynciterable.d.ts',
+    ],
     types: [],
     target: ScriptTarget.ES2023,
     module: ModuleKind.NodeNext,

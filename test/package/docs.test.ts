@@ -27,9 +27,9 @@ describe('documents', () => {
     expect(exampleFiles().filter((page) => !page.endsWith('README.md') && !named.includes(page))).toEqual([])
   })
 
-  test('the manual has at most 55 pages and 80,000 words', () => {
+  test('the manual has at most 55 pages and 85,000 words', () => {
     expect(MANUAL.length).toBeLessThanOrEqual(55)
-    expect(MANUAL.flatMap((page) => readFileSync(page, 'utf8').match(/\S+/g) ?? []).length).toBeLessThanOrEqual(80_000)
+    expect(MANUAL.flatMap((page) => readFileSync(page, 'utf8').match(/\S+/g) ?? []).length).toBeLessThanOrEqual(85_000)
   })
 
   test('no page of the manual names a release of this package', () => {

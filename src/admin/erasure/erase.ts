@@ -122,7 +122,9 @@ async function eraseScope<Tx>(
   await batches.operations(scope)
   await eraseAcceptedBy(batches, parts)
   const hasJobs = !engine.parts.missing.includes('jobs')
-  if (hasJobs && (await engine.store.jobs.tenants.erase(scope.slice(0, -1), dryRun))) batches.hasMatch = true
+  // Without its limit, the tenant's unfinished jobs would all run at once.
+  const keepsLimits = dryRun || batches.leftOperations.size > 0
+  if (hasJobs && (await engine.store.jobs.tenants.erase(scope.slice(0, -1), keepsLimits))) batches.hasMatch = true
   for await (const stream of batches.streams({ scopeStart: STREAMS + scope.slice(1, -1) })) {
     if (stream.scope !== OWN_STREAM) batches.leave(leftStream(stream.id))
   }

@@ -174,7 +174,8 @@ export class Attempts<Request, Result> {
     const { port, answers } = this.#effect
     const next = after(known, { kind: 'failed', failure })
     if (next.refused) await submitFinding(port, answers.callOf(known), 'refused')
-    else if (!next.doubt)
+    // Otherwise the next owner would repeat the call in doubt, and could then believe no refusal of it.
+    if (!next.doubt)
       await submitFinding(port, answers.callOf(known), 'turnedAway', this.#effect.evidenceWithoutDoubt(next))
   }
 

@@ -47,6 +47,13 @@ export class WrittenSteps {
     this.inherited = rows
   }
 
+  /** A memo that this owner has not written, such as a signal that came during the attempt, is restored like an inherited row. */
+  read(step: StepRecord): void {
+    const isKnown = this.byName.has(step.name) || this.inherited.some(({ name }) => name === step.name)
+    if (step.type === 'memo' && !isKnown) this.inherited = [...this.inherited, step]
+    this.stored(step.name, step.state)
+  }
+
   /** A release was not confirmed, so the steps are compared when the attempt has ended. */
   doubt(): void {
     this.mayBeLost = true

@@ -51,3 +51,40 @@ test.for([
     expect([await state(), seen]).toEqual(['succeeded', ['book', 'welcome', 'reminder', 'book', 'letter-2 letter-3']])
   },
 )
+
+test('a fail-over during a final call loses neither the message before it nor the point of no return', async () => {
+  const database = await migratedDatabase()
+  const pool = new pg.Pool({ connectionString: database.url })
+  const other = new pg.Pool({ connectionString: database.url })
+  const once = createOnce({ store: postgres(pool), quiet: true })
+  onTestFinished(async () => {
+    await once.close()
+    await Promise.all([pool.end(), other.end()])
+    await database.drop()
+  })
+  const seen: unknown[] = []
+  const kind = once.define('withdrawal', {
+    key: (id: string) => id,
+    whenCancelled: 'compensate',
+    async handler(op) {
+      op.onRejected('release', () => op.transaction('release', () => void seen.push('release')))
+      const verdict = await op.receive('verdict', { timeoutMs: { days: 1 }, mayStay: true })
+      await op.effect('payout', {
+        request: verdict,
+        delivery: 'at-most-once',
+        final: true,
+        async call(request) {
+          await other.query('delete from effectively_once.step')
+          return { id: `payout-${seen.push(request)}` }
+        },
+      })
+      await op.sleep('later', { days: 1 })
+    },
+  })
+  await kind.add('ann')
+  await kind.send('ann', 'verdict', 'approved')
+  await once.worker({ kinds: [kind], pollMs: 20 }).start()
+
+  await expect.poll(() => kind.status('ann'), { timeout: 60_000 }).toMatchObject({ why: { cause: 'sleep' } })
+  expect([await kind.cancel('ann'), seen]).toEqual(['decided', [{ timedOut: false, value: 'approved' }]])
+})

@@ -15,14 +15,17 @@ import type {
 import type { RowWrite } from '../../../src/contracts/store/job/job-changes.ts'
 import { isCancelled } from '../../../src/domain/stored/cancel-flag.ts'
 import type { MemoryJobChanges } from './job-changes.ts'
+import type { MemoryJobReplacing } from './job-replace.ts'
 import type { JobTable } from './job-table.ts'
 import type { JobRow } from './records.ts'
 
 export class MemoryFamilies implements Families {
   readonly #table: JobTable
   readonly #changes: MemoryJobChanges
+  readonly #runs: MemoryJobReplacing
 
-  constructor(table: JobTable, changes: MemoryJobChanges) {
+  constructor(table: JobTable, changes: MemoryJobChanges, runs: MemoryJobReplacing) {
+    this.#runs = runs
     this.#changes = changes
     this.#table = table
   }
@@ -47,6 +50,10 @@ export class MemoryFamilies implements Families {
         expired: finished !== undefined && finished.expiresAtMs <= now ? finished : undefined,
       }
     })
+  }
+
+  async latestRuns(ids: readonly string[]): Promise<Map<string, string>> {
+    return new Map(ids.map((id) => [id, this.#runs.newest(id)] as const).filter(([id, run]) => run !== id))
   }
 
   async moveAhead(id: string, { kind, version, headStartMs }: Queue): Promise<void> {

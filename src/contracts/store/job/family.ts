@@ -71,6 +71,8 @@ export interface Queue {
 export interface Families {
   /** Leaves out the ids that have no row. */
   members(ids: readonly string[]): Promise<readonly Member[]>
+  /** By the id of its key, the newest run that `latest` or a redrive has added. Leaves out the other keys. That run may be gone. */
+  latestRuns(ids: readonly string[]): Promise<ReadonlyMap<string, string>>
   /** If the parent is due and not locked, it becomes due just before the first job of this queue. */
   moveAhead(parent: string, queue: Queue): Promise<void>
   /**

@@ -18,6 +18,19 @@ export function isChildOf({ family, startedBy }: Member, parent: string): boolea
   return family === undefined ? startedBy === parent : family.parent === parent && family.parentStartMs !== undefined
 }
 
+/** For a key of `whenExists: 'latest'`, the id of its newest run. Each other id stands for itself. */
+export async function idsOfLatestRuns(families: Families, ids: readonly string[]): Promise<readonly string[]> {
+  const latest = ids.length === 0 ? undefined : await families.latestRuns(ids)
+  if (latest === undefined || latest.size === 0) return ids
+  const members = await families.members([...latest].flat())
+  const startedAtMs = new Map(members.map((member) => [member.id, member.startedAtMs]))
+  return ids.map((id) => {
+    const run = latest.get(id) ?? id
+    // An expired key may have been used again while its last run is still stored.
+    return (startedAtMs.get(run) ?? -1) >= (startedAtMs.get(id) ?? 0) ? run : id
+  })
+}
+
 /** Undefined for a job that is gone. After its retention only a child is still there. */
 export async function newestRuns(
   families: Families,

@@ -4,11 +4,14 @@
  * @module
  */
 
+import type { Families } from '../../../contracts/store/job/family.ts'
 import type { OutputRow } from '../../../contracts/store/job/output.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { hasKeyOf, isEncrypted, keyMissing } from '../../../encryption/text.ts'
+import { nextTurn } from '../../../shared/fake-timer-safe-waits.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { decryptedOutput } from '../encryption/owner-engine.ts'
+import { idsOfLatestRuns } from '../family/newest-runs.ts'
 import { Feed } from './feed.ts'
 import { type Poll, pollOf } from './poll.ts'
 import { type Entry, isLast, Reader } from './reader.ts'
@@ -35,13 +38,25 @@ export class Feeds {
   readonly #poll: Poll
   readonly #ring: KeyRing | undefined
   readonly #others: () => readonly KeyRing[]
+  readonly #families: Families
   readonly #followed: Map<string, Followed> = new Map()
+  readonly #asked: Map<string, Promise<string>> = new Map()
 
   /** @param ring - Also decides whether plain rows are refused. */
   constructor(engine: Engine<unknown>, ring: KeyRing | undefined, others: () => readonly KeyRing[] = () => []) {
     this.#poll = pollOf(engine)
+    this.#families = engine.store.jobs.families
     this.#ring = ring
     this.#others = others
+  }
+
+  /** Followers that arrive together share the read. A later one must not, because it may have just added a run. */
+  latestRunOf(keyId: string): Promise<string> {
+    return this.#asked.getOrInsertComputed(keyId, async () => {
+      await nextTurn()
+      this.#asked.delete(keyId)
+      return (await idsOfLatestRuns(this.#families, [keyId]))[0] ?? keyId
+    })
   }
 
   join(id: string): Follower {

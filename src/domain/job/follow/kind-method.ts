@@ -12,7 +12,8 @@ import { refuseNesting } from '../../transaction/current-work.ts'
 import { newestRuns } from '../family/newest-runs.ts'
 import type { JobReference, Naming } from '../naming/naming.ts'
 import type { LeaseSettings } from '../options.ts'
-import { outcomesOf } from '../wait/outcomes.ts'
+import { readOutcomes } from '../step/read-outcomes.ts'
+import { notStored } from '../wait/outcomes.ts'
 import type { FollowEvent, FollowOptions } from './events.ts'
 import { Feeds } from './feeds.ts'
 
@@ -33,8 +34,11 @@ export async function* followJob<Tx, Result>(
   const after = integerOption(`${where} after`, options.after, AFTER)
   const { scope, key } = naming.ofReference(job)
   const feeds = feedsOfKind.getOrInsertComputed(settings, () => new Feeds(engine, settings.encryption?.ring))
-  const follower = feeds.join(identify(scope, key).id)
+  const follower = feeds.join(await feeds.latestRunOf(identify(scope, key).id))
   const { feed } = follower
+  const gone = (id: string) => {
+    throw notStored(settings.kind ?? '', id)
+  }
   try {
     // A redrive gives a refused job a new run.
     await feed.shared('run', async () => {
@@ -47,8 +51,11 @@ export async function* followJob<Tx, Result>(
       }
     }
     if (options.signal?.aborted === true) return
+    // Of the run that was followed, although the key may have a newer one by now.
+    const reading = { idOf: (id: string) => id, parent: undefined, onGone: gone }
     const [outcome] =
-      (await feed.shared('outcome', () => outcomesOf<Tx, Result>(engine, settings, naming, [job]))) ?? []
+      (await feed.shared('outcome', () => readOutcomes<string, Result>(engine.store, settings, [feed.id], reading))) ??
+      []
     if (outcome === undefined) throw waitsForPerson(settings, feed.id, feed.state === 'unknown')
     yield { type: 'end', ...structuredClone(outcome) }
   } finally {

@@ -21,7 +21,7 @@ export interface Readers<Result> {
    * The outcomes of these jobs in their order, or undefined while one is unfinished. It does not wait: give it to `op.waitUntil`.
    *
    * @remarks
-   * It also works outside a job. It follows a redrive, but knows only the first run of a key of `whenExists: 'latest'`.
+   * It also works outside a job. It follows a redrive, and reads the newest run of a key of `whenExists: 'latest'`, unless the caller has started that key as its child.
    *
    * @throws {OnceError} RESULT_UNAVAILABLE if a job was never started, or is past its retention. NESTED_OPERATION in a transaction.
    */
@@ -31,7 +31,8 @@ export interface Readers<Result> {
    * after it has ended. After an event `reset`, drop the values of its step.
    *
    * @remarks
-   * It knows only the first run of a key of `whenExists: 'latest'`. A process reads for all its followers eight times a second, and keeps
+   * Of a key of `whenExists: 'latest'`, it follows the run that is the newest at the call. After an abort it ends without an event `end`.
+   * A process reads for all its followers eight times a second, and keeps
    * the output of each followed job in memory once.
    *
    * @throws {OnceError} OUTCOME_UNKNOWN or OPERATION_PARKED if the job waits for a proof or a person; the errors of `outcomes`.

@@ -14,6 +14,7 @@ import type { Engine } from '../../operation/engine.ts'
 import { identify } from '../../operation/identity.ts'
 import { isCancelled } from '../../stored/cancel-flag.ts'
 import { refuseNesting } from '../../transaction/current-work.ts'
+import { idsOfLatestRuns } from '../family/newest-runs.ts'
 import type { JobReference, Naming } from '../naming/naming.ts'
 import type { LeaseSettings } from '../options.ts'
 import { excusedOf } from '../owner/failure-count.ts'
@@ -55,16 +56,14 @@ export async function statusOf<Tx, Result>(
 
 async function newestRun<Tx>({ store }: Engine<Tx>, keyId: string): Promise<JobView | undefined> {
   const read = async (id: string) => {
-    const query = { doing: 'reading the status of a job', id, withNewestRun: id === keyId }
+    const query = { doing: 'reading the status of a job', id }
     const view = await perform(store.jobs, query, (found) => ({ answer: found }), { dryRun: true })
     if (view === 'busy') throw new OnceError('OPERATION_IN_PROGRESS', 'Another transaction has locked the job')
-    return { job: view.jobs[0], newest: view.newestRun ?? id }
+    return view.jobs[0]
   }
-  const { job: first, newest } = await read(keyId)
-  const later = newest === keyId ? undefined : (await read(newest)).job
-  // An expired key may have been used again while its last run is still stored.
-  let run = later === undefined || (first !== undefined && first.startedAtMs > later.startedAtMs) ? first : later
-  while (typeof run?.rerun === 'string') run = (await read(run.rerun)).job
+  const [latest = keyId] = await idsOfLatestRuns(store.jobs.families, [keyId])
+  let run = await read(latest)
+  while (typeof run?.rerun === 'string') run = await read(run.rerun)
   return run
 }
 

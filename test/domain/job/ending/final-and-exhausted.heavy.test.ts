@@ -1,7 +1,9 @@
 import pg from 'pg'
+import postgresDriver from 'postgres'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
 import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
+import { postgresJs } from '../../../../src/adapters/stores/postgres-js/index.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import type { LiveOp } from '../../../../src/index.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
@@ -37,6 +39,17 @@ describe.for([false, true])('postgres (guarded and encrypted: %s)', (isGuarded) 
     expect(rowCount).toBe(isGuarded ? 0 : 1)
     expect((await shop.once.admin.show(shop.name))?.history.map(({ detail }) => detail).join()).toContain(error.code)
   })
+})
+
+describe('postgres.js', () => {
+  let sql: postgresDriver.Sql
+  beforeAll(async () => {
+    const setup = await openJobs()
+    sql = postgresDriver(setup.url, { max: 10 })
+    return () => sql.end().then(() => setup.close())
+  })
+  exhaustedCases(() => shopOn(postgresJs(sql)))
+  finalCases(() => shopOn(postgresJs(sql)))
 })
 
 describe.skipIf(sharedMongo === undefined)('MongoDB', () => {

@@ -113,6 +113,26 @@ function cancelCases(open: () => Shop): void {
     expect(shop.warnings.some(({ code }) => code === 'cancel-void')).toBe(isMade)
   })
 
+  test('a cancel during a payout that the provider then refuses releases the hold, without a second call', async () => {
+    const shop = open()
+    const gate = new Gate()
+    const call: Payout['call'] = async (_, { signal }) => {
+      await gate.pass()
+      signal.throwIfAborted()
+      shop.apply('refused')
+      throw REFUSAL
+    }
+    const kind = shop.define(withdrawal(shop, undefined, { call, warnAfterMs: 60_000, patienceMs: 60_000 }))
+    await kind.start(shop.job)
+    const working = workAll(shop)
+    await gate.reached
+    expect(await kind.cancel(shop.name)).toBe('cancelling')
+    gate.open()
+    await working
+    await workAll(shop)
+    expect([await kind.outcomes([shop.name]), shop.done]).toEqual([[CANCELLED], ['hold', 'refused', 'release']])
+  })
+
   test('a payout that stays in doubt releases nothing, until a person finds it', async () => {
     const shop = open()
     const payout = { delivery: 'at-most-once', call: () => Promise.reject(NO_ANSWER) } as const

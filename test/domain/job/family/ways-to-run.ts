@@ -24,6 +24,7 @@ export interface WayToRun extends Row {
   readonly options?: object
   readonly compensatesEarly?: true
   readonly emits?: true
+  readonly receives?: true
   /** The job's call is a fallback, after a call that it has given up. */
   readonly givesUp?: true
   /** Default: the jobs are children of a parent that sleeps. */
@@ -125,6 +126,18 @@ export const WAYS_TO_RUN: Readonly<Record<string, WayToRun>> = {
       },
     },
     run: (run) => run.inWorker(4),
+  },
+  "tenant's rate": {
+    options: { limit: { perScope: { concurrency: 1, perSecond: 50 } } },
+    run: (run) => run.inWorker(4),
+  },
+  'job that may give up': { options: { failuresMax: 1, whenExhausted: 'reject' } },
+  'message that has come early': {
+    receives: true,
+    async start(run) {
+      await run.startAsChildren()
+      for (const payload of run.payloads) await run.kind.send(run.kind.job(payload), 'go', SECRET)
+    },
   },
   'early compensation': { compensatesEarly: true },
   output: { emits: true },
@@ -228,10 +241,11 @@ export class Run extends Scene {
   }
 
   #define(): void {
-    const { batch, options, emits, givesUp } = this.way
+    const { batch, options, emits, givesUp, receives } = this.way
     const handler = async (op: Op, { address }: Payload) => {
       if (address === SHORT.address) return null
       if (this.compensatesEarly) this.registerUndo(op)
+      if (receives) await op.receive('go', { timeoutMs: DAY_MS, mayStay: true })
       this.begun.push(op.id)
       if (emits) op.emit(address)
       await firstStep(op)

@@ -6,7 +6,7 @@ import { identify } from '../../../../src/domain/operation/identity.ts'
 import { type Job, type LiveKind, type LiveOnce, type LiveOp, rejected } from '../../../../src/index.ts'
 import { passTick } from '../../../../tools/testing/pass-time.ts'
 import { YEAR_MS } from '../../payment/refund-shop.ts'
-import { ACT } from '../cancel/cancel.cases.ts'
+import { ACT, down } from '../cancel/cancel.cases.ts'
 import { call } from '../ending/left.cases.ts'
 import { DAY_MS } from '../wait/wait.cases.ts'
 import { EARLY, post, type Row, Scene, SECRET } from './matrix-scene.ts'
@@ -110,6 +110,17 @@ export const WAYS_TO_START: Readonly<Record<string, WayToStart>> = {
     kind: 'keyless',
     start: (s) => s.inJob((op) => op.transaction('add', () => s.caused.add(PAYLOAD))),
   },
+  'with a head start': {
+    start: (s) => s.inJob((op) => op.transaction('add', () => s.caused.add(PAYLOAD, { headStartMs: { hours: 1 } }))),
+  },
+  'final step': { start: (s) => s.inJob((op) => op.transaction('add', s.add, { final: true })) },
+  'compensation of a job that gives up': {
+    start: (s) =>
+      s.inJob((op) => op.transaction('hold', () => null, { undo: s.add }).then(down), {
+        failuresMax: 1,
+        whenExhausted: 'reject',
+      }),
+  },
   'child with key': { isChild: true, start: (s) => s.inJob(s.startChild) },
   'child without key': { kind: 'keyless', isChild: true, start: (s) => s.inJob(s.startChild) },
   undo: {
@@ -212,12 +223,15 @@ export class Start extends Scene {
 
   readonly startChild = (op: Op): Promise<unknown> => op.startChildren('c', this.caused, [PAYLOAD], { mayStay: true })
 
-  async inJob(handle: (op: Op) => Promise<unknown>): Promise<Starter> {
-    const kind = this.define(async (op) => {
-      const result = await handle(op)
-      if (result === DECLINED) return result
-      return this.#sleeps ? await op.sleep('nap', DAY_MS) : null
-    }, this.encrypted)
+  async inJob(handle: (op: Op) => Promise<unknown>, options: object = {}): Promise<Starter> {
+    const kind = this.define(
+      async (op) => {
+        const result = await handle(op)
+        if (result === DECLINED) return result
+        return this.#sleeps ? await op.sleep('nap', DAY_MS) : null
+      },
+      { ...this.encrypted, ...options },
+    )
     await kind.start(this.request)
     await this.work(kind)
     return { starter: { id: identify(this.tenant, this.request.key).id } }

@@ -181,4 +181,23 @@ export function statusCases(open: () => Shop): void {
     const kind = shop.define(() => {})
     await expect(shop.once.transaction(event(), () => kind.status('a'))).rejects.toThrow(`${kind.name}.status`)
   })
+
+  test('outcomes and follow read the newest run of a key of latest, as status does', async () => {
+    const shop = open()
+    const sync = shop.once.define(`sync-${shop.name.key}`, {
+      key: (_: number) => 'same',
+      handler(op, version) {
+        op.emit(version)
+        return version
+      },
+    })
+    await sync.add(1, { whenExists: 'latest' })
+    await workOn(shop, sync)
+    await sync.add(2, { whenExists: 'latest' })
+    expect(await sync.outcomes(['same'])).toBeUndefined()
+    const followed = Array.fromAsync(sync.follow('same'))
+    await workOn(shop, sync)
+    expect(await followed).toMatchObject([{ value: 2 }, { type: 'end', value: 2 }])
+    expect([await sync.outcomes(['same']), await sync.status('same')]).toMatchObject([[{ value: 2 }], { value: 2 }])
+  })
 }

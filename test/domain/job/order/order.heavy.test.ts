@@ -1,7 +1,9 @@
 import pg from 'pg'
+import postgresDriver from 'postgres'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
 import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
+import { postgresJs } from '../../../../src/adapters/stores/postgres-js/index.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
 import { codeOf, PREVIOUS } from '../../../support/released-code.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
@@ -45,6 +47,16 @@ describe('postgres, guarded and encrypted', () => {
     const { rows } = await claim(1)
     expect([rows.length, rows[0].payload]).toEqual([6, expect.stringContaining('urgent')])
   })
+})
+
+describe('postgres.js', () => {
+  let sql: postgresDriver.Sql
+  beforeAll(async () => {
+    const setup = await openJobs()
+    sql = postgresDriver(setup.url, { max: 10 })
+    return () => sql.end().then(() => setup.close())
+  })
+  allCases(() => new StoreShop(postgresJs(sql)))
 })
 
 describe.skipIf(sharedMongo === undefined)('MongoDB', () => {

@@ -146,6 +146,18 @@ export function tenantCases(open: () => StoreShop): void {
     expect(shop.done).toHaveLength(3)
   })
 
+  test('an erase that leaves unfinished jobs keeps the limit of their tenant', async () => {
+    const shop = open()
+    const mails = tenantMailer(shop, { concurrency: 2 })
+    const acme = `acme-${shop.name.key}`
+    await mails.setLimit(acme, { perDay: 1 })
+    await add(mails, acme, 3)
+    await workOn(shop, mails)
+    expect(await shop.once.admin.erase({ scope: acme }, ACT)).toMatchObject({ complete: false, leftCount: 2 })
+    await workOn(shop, mails)
+    expect(shop.done).toHaveLength(1)
+  })
+
   test('erase removes the limit and the turn of a tenant, and the purge removes old turns', async () => {
     const shop = open()
     const mails = tenantMailer(shop, { perDay: 1 })

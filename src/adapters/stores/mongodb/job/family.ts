@@ -13,7 +13,7 @@ import { refuseNewerFormat } from '../connection/errors.ts'
 import { literal, NOW } from '../connection/expressions.ts'
 import { type FinishedDocument, OPERATION_FORMAT } from '../operation/documents.ts'
 import type { JobRecords } from './document-access.ts'
-import { HAS_DUE_TIME, JOBS, type JobDocument, type JobFields } from './documents.ts'
+import { HAS_DUE_TIME, JOBS, type JobDocument, type JobFields, LATEST } from './documents.ts'
 import { fieldsOf } from './update-expressions.ts'
 
 type Read = (JobDocument | FinishedDocument<JobFields>) & { readonly now: Date }
@@ -33,6 +33,14 @@ export function families(records: JobRecords): Required<Families> {
   const { database } = records
   return {
     members: (ids) => members(database, ids),
+    async latestRuns(ids) {
+      const find = () =>
+        database
+          .collection(LATEST)
+          .find<{ _id: string; job: string }>({ _id: { $in: ids } })
+          .toArray()
+      return new Map((await database.run(READING, find)).map(({ _id, job }) => [_id, job]))
+    },
     async moveAhead(id, { kind, version, headStartMs }) {
       const doing = 'moving a parent ahead of its children'
       const filter = { 'job.kind': kind, 'job.version': version, ...HAS_DUE_TIME }

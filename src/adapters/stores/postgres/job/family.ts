@@ -19,6 +19,10 @@ export function families<C extends PgClient>(runner: StatementRunner<C>, schema:
   const sql = statements(schema)
   return {
     members: async (ids) => (await runner.ask(sql.members({ ids }), READING)).rows.map(toMember),
+    async latestRuns(ids) {
+      const { rows } = await runner.ask(sql.latestRuns({ ids }), READING)
+      return new Map(rows.map((row) => [String(row['series']), String(row['job'])]))
+    },
     async moveAhead(id, queue) {
       await runner.ask(sql.moveAhead({ id, ...queue }), 'moving a parent ahead of its children')
     },

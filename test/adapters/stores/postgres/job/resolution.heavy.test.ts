@@ -51,6 +51,7 @@ test.each([
 
 /** The model for the store's answers: functions that a later migration drops, as their last migrations define them. */
 const EARLIER_FUNCTIONS = Object.entries({
+  effect_list: '0051_extra_hashes',
   effect_unaccounted: '0051_extra_hashes',
   effect_resolve: '0010_unaccounted',
   effect_answer: '0011_late_answer',
