@@ -73,20 +73,22 @@ describe.for([false, true])('postgres (guarded and encrypted: %s)', (isGuarded) 
   allCases(open)
   manySendersCase(open)
 
-  test('the id and the value of a message are stored encrypted', { skip: !isGuarded }, async () => {
-    const shop = open()
-    const kind = shop.define(takeUntilEnd())
-    await kind.start(shop.job)
-    await kind.send(shop.name, NOTE, 'secret-value', { id: 'secret-id' })
-    const { rows } = await pool.query("select result from effectively_once.step where name like 'note::%'")
-    expect(rows.filter(({ result }) => result !== null && !String(result).startsWith('encrypted:'))).toEqual([])
-  })
-
-  test('postgres.js takes messages, and reads the status', { skip: isGuarded }, async () => {
-    const sql = postgresDriver(setup.url, { max: 4 })
-    onTestFinished(() => sql.end())
-    await converse(shopOn(postgresJs(sql)))
-  })
+  if (isGuarded) {
+    test('the id and the value of a message are stored encrypted', async () => {
+      const shop = open()
+      const kind = shop.define(takeUntilEnd())
+      await kind.start(shop.job)
+      await kind.send(shop.name, NOTE, 'secret-value', { id: 'secret-id' })
+      const { rows } = await pool.query("select result from effectively_once.step where name like 'note::%'")
+      expect(rows.filter(({ result }) => result !== null && !String(result).startsWith('encrypted:'))).toEqual([])
+    })
+  } else {
+    test('postgres.js takes messages, and reads the status', async () => {
+      const sql = postgresDriver(setup.url, { max: 4 })
+      onTestFinished(() => sql.end())
+      await converse(shopOn(postgresJs(sql)))
+    })
+  }
 })
 
 describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
