@@ -28,14 +28,26 @@ export const named = (key: string): { scope: string; key: string; payload: null 
   payload: null,
 })
 
+export const YEARLY = { cron: '0 9 1 1 *', timeZone: 'Europe/Prague', payload: VALUE }
+export const reportOf = (once: LiveOnce<unknown>) =>
+  once.define('report', { handler: (_op, _payload: typeof VALUE) => null })
+
+export const connectionTo = (db: Db): MongoDatabase =>
+  new MongoDatabase(
+    () => db as unknown as DriverDb,
+    60_000,
+    async () => {},
+  )
+
 export interface App {
+  readonly db: Db
   readonly store: Store<unknown>
   readonly once: LiveOnce<unknown>
 }
 
 export function appOn(db: Db): App {
   const store = mongodb(db, { answerTimeoutMs: 60_000 }) as unknown as Store<unknown>
-  return { store, once: createOnce({ store, quiet: true }) }
+  return { db, store, once: createOnce({ store, quiet: true }) }
 }
 
 export const request = ({ once }: App, handler: () => Response): Promise<Response> =>
@@ -52,9 +64,10 @@ export async function inSteps(op: LiveOp<unknown>, work: () => typeof VALUE): Pr
 export async function writeSamples(db: Db): Promise<void> {
   const app = appOn(db)
   await operations(app)
+  await tenants(app)
   await acts(app)
   await events(app)
-  await deliveries(app, db)
+  await deliveries(app)
   await app.once.chunk({ scope: 'orders', name: 'export' }, () => VALUE)
   await app.store.routes?.add('identity', 'POST /payments')
   await app.store.references?.secret()
@@ -74,6 +87,14 @@ async function operations(app: App): Promise<void> {
   await kind.start({ ...named('latest'), payload: 1 }, { whenExists: 'latest' })
   await drained(once.worker({ kinds: [kind] }))
   await kind.start({ ...named('latest'), payload: VALUE }, { whenExists: 'latest' })
+}
+
+async function tenants({ once }: App): Promise<void> {
+  const sync = once.define('sync', { scope: () => 'acme', limit: { perScope: { perHour: 1 } }, handler: () => null })
+  await sync.setLimit('acme', { concurrency: 2, perHour: 2 })
+  await sync.add(null)
+  await drained(once.worker({ kinds: [sync] }))
+  await reportOf(once).schedule('yearly', YEARLY)
 }
 
 async function acts({ once }: App): Promise<void> {
@@ -111,7 +132,7 @@ async function events({ once, store }: App): Promise<void> {
   await once.admin.discardMessages({ outbox: [eventId('discarded')] }, ANN)
 }
 
-async function deliveries({ once, store: { inbox } }: App, db: Db): Promise<void> {
+async function deliveries({ db, once, store: { inbox } }: App): Promise<void> {
   const applying = await inbox.openGuarded([{ mark: mark('applied') }], OPTIONS)
   await applying.ask()
   await applying.ifNewer('billing', 'order-1', 2n ** 60n)
@@ -120,13 +141,7 @@ async function deliveries({ once, store: { inbox } }: App, db: Db): Promise<void
   await inbox.wait([waitingOf(mark('waiting'))])
   await inbox.quarantine(ENTRIES.slice(0, -1).map((name) => quarantineOf(mark(name))))
   // With the real limit, a body in pieces would have 8 MB.
-  const documents = new MongoHolding(
-    new MongoDatabase(
-      () => db as unknown as DriverDb,
-      60_000,
-      async () => {},
-    ),
-  )
+  const documents = new MongoHolding(connectionTo(db))
   await new Holding(Object.assign(documents, { bodyBytesMax: 3 }), async () => 'new').quarantine([
     quarantineOf(mark('in pieces')),
   ])

@@ -8,6 +8,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { BSON, type Db, type Document } from 'mongodb'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { TenantUse } from '../../src/adapters/stores/mongodb/job/tenants.ts'
 import { PREFIX } from '../../src/adapters/stores/mongodb/schema/collection-declaration.ts'
 import { COLLECTIONS } from '../../src/adapters/stores/mongodb/store.ts'
 import { type UndoableAct, undoAct } from '../../src/admin/repair/undo-act.ts'
@@ -16,9 +17,22 @@ import { deliveryOf, OPTIONS } from '../../tools/conformance/store/inbox-setup.t
 import { ANN } from '../admin/orders.ts'
 import { advance, openDatabase, ownCollections, sharedMongo, type TestDatabase } from '../support/mongodb.ts'
 import { drained } from '../support/scenes/encrypted-shop.ts'
-import { type App, appOn, eventId, inSteps, mark, named, request, VALUE, writeSamples } from './mongodb-samples.ts'
+import {
+  type App,
+  appOn,
+  connectionTo,
+  eventId,
+  inSteps,
+  mark,
+  named,
+  reportOf,
+  request,
+  VALUE,
+  writeSamples,
+  YEARLY,
+} from './mongodb-samples.ts'
 
-const NEWEST = 2
+const NEWEST = 3
 const fileOf = (version: number) => `test/released/stored/mongodb-${version}.jsonl`
 
 type Sample = readonly [collection: string, document: Document]
@@ -55,6 +69,16 @@ const READERS: Readonly<Record<string, (app: App, samples: readonly Sample[]) =>
     await kind.start({ ...named('latest'), payload: 3 }, { whenExists: 'latest' })
     await drained(once.worker({ kinds: [kind] }))
     expect(payloads).toEqual([3])
+  },
+  async tenant({ db }) {
+    const tenants = new TenantUse(connectionTo(db), { name: 'sync', perScope: 1, hasTenants: true }, new Date())
+    const scopes = await tenants.readAll()
+    expect(scopes.map(tenants.of)).toEqual([{ concurrency: 2, everyMs: 1_800_030, turnAtMs: expect.any(Number) }])
+  },
+  async schedule({ once }) {
+    const report = reportOf(once)
+    expect((await report.schedules()).schedules).toMatchObject([{ key: 'yearly', ...YEARLY }])
+    expect(await report.schedule('yearly', YEARLY)).toBe('unchanged')
   },
   async unaccounted({ once }) {
     expect(await once.admin.unaccounted()).toMatchObject([{ id: idOf('unaccounted'), effect: 'charge', applied: true }])
@@ -113,9 +137,11 @@ const READERS: Readonly<Record<string, (app: App, samples: readonly Sample[]) =>
     expect(await once.checkpoint({ scope: 'orders', name: 'export' })).toMatchObject({ position: VALUE })
   },
   async undo({ once, store }, samples) {
-    const acts = samples.flatMap(([name, { act, subject }]) =>
-      name === 'undo' ? [[act as UndoableAct, String(subject)] as const] : [],
-    )
+    const acts = samples.flatMap(([name, { act, subject, accountedAt, providerKey }]): [UndoableAct, string][] => {
+      // An accounting is undone from its entry in the list. Only older files also have a copy in `undo`.
+      if (name === 'unaccounted' && accountedAt !== null) return [['effect.account', String(providerKey)]]
+      return name === 'undo' && act !== 'effect.account' ? [[act as UndoableAct, String(subject)]] : []
+    })
     expect(new Set(acts.map(([act]) => act)).size).toBe(9)
     for (const [act, subject] of acts) expect(await undoAct(store as never, act, subject, ANN), act).toBe('undone')
     const states = (await once.admin.unfinished()).map(({ key, state }) => `${key}: ${state}`)

@@ -7,6 +7,7 @@
 import type { TenantLimits } from '../../../../contracts/store/job/tenant-limits.ts'
 import { lastTurnAfter, needsTurn, type ScopeRate, turnInMs } from '../../../../domain/claim/tenant-rates.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
+import { refuseNewerFormat } from '../connection/errors.ts'
 import { literals } from '../connection/expressions.ts'
 import { CONTROL_FORMAT, CONTROLS, type ControlDocument, controlId } from '../control/documents.ts'
 import type { Document, MongoSession } from '../driver-types.ts'
@@ -151,7 +152,9 @@ export class TenantUse {
 
   async #find(_id: Document): Promise<void> {
     const database = this.#database
-    for (const found of await database.run(DOING, () => database.collection(TENANTS).find({ _id }).toArray()))
+    for (const found of await database.run(DOING, () => database.collection(TENANTS).find({ _id }).toArray())) {
+      refuseNewerFormat('The limit of a tenant', found, TENANT_FORMAT)
       this.#read.set(found.scope, { ...this.#read.get(found.scope), ...found })
+    }
   }
 }
