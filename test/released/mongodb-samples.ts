@@ -28,9 +28,7 @@ export const named = (key: string): { scope: string; key: string; payload: null 
   payload: null,
 })
 
-export const YEARLY = { cron: '0 9 1 1 *', timeZone: 'Europe/Prague', payload: VALUE }
-export const reportOf = (once: LiveOnce<unknown>) =>
-  once.define('report', { handler: (_op, _payload: typeof VALUE) => null })
+export const YEARLY = { cron: '0 9 1 1 *', timeZone: 'Europe/Prague', payload: 'a report' }
 
 export const connectionTo = (db: Db): MongoDatabase =>
   new MongoDatabase(
@@ -94,7 +92,7 @@ async function tenants({ once }: App): Promise<void> {
   await sync.setLimit('acme', { concurrency: 2, perHour: 2 })
   await sync.add(null)
   await drained(once.worker({ kinds: [sync] }))
-  await reportOf(once).schedule('yearly', YEARLY)
+  await once.define('report', { handler: (_op, _payload: string) => null }).schedule('yearly', YEARLY)
 }
 
 async function acts({ once }: App): Promise<void> {

@@ -25,7 +25,6 @@ import {
   inSteps,
   mark,
   named,
-  reportOf,
   request,
   VALUE,
   writeSamples,
@@ -76,7 +75,7 @@ const READERS: Readonly<Record<string, (app: App, samples: readonly Sample[]) =>
     expect(scopes.map(tenants.of)).toEqual([{ concurrency: 2, everyMs: 1_800_030, turnAtMs: expect.any(Number) }])
   },
   async schedule({ once }) {
-    const report = reportOf(once)
+    const report = once.define('report', { handler: (_op, _payload: string) => null })
     expect((await report.schedules()).schedules).toMatchObject([{ key: 'yearly', ...YEARLY }])
     expect(await report.schedule('yearly', YEARLY)).toBe('unchanged')
   },

@@ -185,7 +185,7 @@ export function statusCases(open: () => Shop): void {
   test('outcomes and follow read the newest run of a key of latest, as status does', async () => {
     const shop = open()
     const sync = shop.once.define(`sync-${shop.name.key}`, {
-      key: (_: number) => 'same',
+      key: (_version: number) => 'same',
       handler(op, version) {
         op.emit(version)
         return version
