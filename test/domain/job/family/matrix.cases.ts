@@ -90,7 +90,8 @@ const GUARDS: Record<Guard, { start(start: Start): Promise<void>; run(run: Run):
       const cancelled: string[] = []
       await run.interrupted(async () => {
         const waiting = run.ids.filter((id) => !run.begun.includes(id))
-        cancelled.push(...run.begun.slice(0, 1), ...waiting.slice(-1))
+        // The waiting job first: the cancel of the running one frees its place under a limit.
+        cancelled.push(...waiting.slice(-1), ...run.begun.slice(0, 1))
         for (const id of cancelled) expect(await run.operator.admin.cancel({ id }, ACT)).toMatch(/^cancel/)
       })
       await run.expectEachOnce(cancelled)
