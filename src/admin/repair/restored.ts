@@ -9,6 +9,7 @@ import type { Act } from '../../contracts/store/admin-act.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { nowOf } from '../../domain/operation/optional-store-methods.ts'
 import { lostTicks } from '../../domain/schedule/lost-ticks.ts'
+import { pagesOf } from '../../domain/schedule/stored/rows.ts'
 import { describe, refuseUnknownOptions } from '../../shared/options.ts'
 import { checkAct, flagOf } from '../actor-and-reason.ts'
 import { lostCommitFindings } from '../inspection/lost-commits.ts'
@@ -56,6 +57,7 @@ export async function restored(store: Store<unknown>, options: RestoredOptions):
   const confirm = flagOf('confirm', options.confirm)
   const prepare = store.moves?.restored.bind(store.moves) ?? store.restored
   if (prepare === undefined) throw new TypeError(`${WHERE} needs PostgreSQL or MongoDB, not the store ${store.name}`)
-  const tickIds = window === undefined ? [] : await lostTicks(store, window)
+  const tickIds =
+    window === undefined ? [] : await lostTicks(store, window, pagesOf(store, { listedOrDueByMs: window.toMs }))
   return await prepare({ actor, reason }, { window, tickIds, skipSequences, keepSequences, confirm })
 }

@@ -5,6 +5,7 @@
  */
 
 import type { LostWindow } from '../../contracts/store/job/lost-window.ts'
+import type { ScheduleRow } from '../../contracts/store/schedule-rows.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { tickKey } from '../job/naming/tick-key.ts'
 import { identify } from '../operation/identity.ts'
@@ -13,16 +14,23 @@ import type { Schedule, Tick } from './cron-ticks.ts'
 import { storedSchedules } from './lateness.ts'
 import { listedIn, ticksIn } from './listed-ticks.ts'
 import type { Position } from './position.ts'
-import { pagesOf } from './stored/rows.ts'
 import { parsedOnce, storedPositionOf } from './stored/stored-position.ts'
 
 /** Bounds the ticks that were overdue before the window, because a removed schedule has any number of them. */
 const OVERDUE_MAX = 1_000
 
-/** The ids of the jobs that schedules may have started in the window. */
+export type DueSchedule = Pick<ScheduleRow, 'scope' | 'key' | 'position'>
+type Pages = Iterable<readonly DueSchedule[]> | AsyncIterable<readonly DueSchedule[]>
+
+/**
+ * The ids of the jobs that schedules may have started in the window.
+ *
+ * @param pages - The schedules of `kind.schedule` that are listed, or due by the window's end.
+ */
 export async function lostTicks(
-  store: Pick<Store<unknown>, 'progress' | 'schedules'>,
+  store: Pick<Store<unknown>, 'progress'>,
   window: LostWindow,
+  pages: Pages,
 ): Promise<string[]> {
   const idsOf = (scope: readonly string[], name: string, position: Position, times = position.times) =>
     ticksOf(position, times && parsedOnce(times), window).map(
@@ -31,7 +39,7 @@ export async function lostTicks(
   const ids = (await storedSchedules(store)).map(({ scope, name, stored }) =>
     idsOf((JSON.parse(scope) as string[]).slice(1), name, stored),
   )
-  for await (const rows of pagesOf(store, { listedOrDueByMs: window.toMs })) {
+  for await (const rows of pages) {
     for (const row of rows) {
       const position = storedPositionOf(row)
       for (const { times } of [position, ...(position.former ?? [])])

@@ -4,7 +4,7 @@ import pg from 'pg'
 import { onTestFinished, vi } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
-import { createOnce, type LiveOnce, type Loss } from '../../../src/index.ts'
+import { createOnce, type LiveKind, type LiveOnce, type Loss } from '../../../src/index.ts'
 import { type PostgresService, startPostgres } from '../../../tools/services/postgres.ts'
 import type { Release } from '../released-code.ts'
 import { movingAddress } from '../services/moving-address.ts'
@@ -50,7 +50,10 @@ export async function startPrimary(creator?: Release): Promise<PostgresService> 
 interface Process {
   readonly once: LiveOnce<unknown>
   /** A kind whose call is `at-most-once`. */
-  readonly letter: { add(name: string): Promise<unknown> }
+  readonly letter: { add(name: string): Promise<unknown> } & Pick<
+    LiveKind<unknown, string, unknown>,
+    'name' | 'schedule'
+  >
   /** Those with the code `commits-lost`. */
   readonly warnings: string[]
   readonly losses: () => Promise<Loss[]>

@@ -206,13 +206,22 @@ test("the read-only role can write no table, also not through a function that ha
     'server_is_open',
     'server_now',
   ]
-  const guarded = ['origin_renew', 'server_check', 'server_raise', 'server_see', 'server_sign', 'server_take_report']
+  const guarded = [
+    'origin_renew',
+    'server_check',
+    'server_due_schedules',
+    'server_raise',
+    'server_see',
+    'server_sign',
+    'server_take_report',
+  ]
   expect(rows.map(({ name }) => name)).toEqual([...reading, ...guarded].sort())
   for (const call of [
     'server_see()',
     `server_take_report(gen_random_uuid(), '[]', true, 0, 0)`,
     `server_sign(gen_random_uuid(), 0, '{}', true)`,
     'server_check(null, false)',
+    'server_due_schedules(0)',
     'server_raise(null, null, null, null, null, false)',
   ])
     await expect(pools.read.query(`select effectively_once.${call}`), call).rejects.toMatchObject(DENIED)

@@ -93,6 +93,20 @@ begin
 end
 $function$;
 
+-- The stored schedules that may have started a tick up to p_to_ms, for p_tick_ids. Without a check in progress it shows none.
+create or replace function :schema.server_due_schedules(p_to_ms bigint)
+  returns table (r_scope text, r_key text, r_position text)
+  language plpgsql
+  security definer
+  set search_path to 'pg_catalog', 'pg_temp'
+as $function$
+begin
+  perform :schema.server_see();
+  return query select scope collate "default", key, position from :schema.schedule
+    where (is_listed or due_at <= to_timestamp(p_to_ms / 1000.0)) and exists (select from :schema.server_start where checked_at is null);
+end
+$function$;
+
 -- Raises a process's counter. At its first visit to a server, it first compares what another server had confirmed to it: the counter
 -- (p_started_ms, p_counter, p_at_ms), and the attempts of calls since then (p_calls). r_loss is the entry of a loss that this proves.
 -- The process stays awaited until it has reported its jobs (./reports.functions.sql), which 0.7.0 does only after a loss of its own.

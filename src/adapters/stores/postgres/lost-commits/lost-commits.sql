@@ -22,6 +22,10 @@ select :schema.server_check_ms()::text as age_ms;
 select r_answer as answer, r_from_ms::text as from_ms, r_to_ms::text as to_ms, r_loss as loss
 from :schema.server_check(:tickIds::text::json, true);
 
+-- name: lost.due_schedules
+-- prepared: no
+select r_scope as scope, r_key as key, r_position as position from :schema.server_due_schedules(:toMs::bigint);
+
 -- name: lost.open
 -- prepared: no
 select loss, (extract(epoch from pg_catalog.clock_timestamp() - at) * 1000)::bigint::text as age_ms

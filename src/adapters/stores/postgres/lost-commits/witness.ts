@@ -7,6 +7,7 @@
 
 import type { Loss } from '../../../../contracts/store/admin/lost-commits.ts'
 import type { Store } from '../../../../contracts/store/store.ts'
+import type { DueSchedule } from '../../../../domain/schedule/lost-ticks.ts'
 import { LIST } from '../../../../shared/cli-command.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { Connections } from '../connection/connection-limiter.ts'
@@ -42,7 +43,7 @@ interface WriterState {
 type Row = Record<string, unknown>
 
 /** The parts of a store that a check uses. */
-export interface WitnessHost extends Pick<Store<unknown>, 'progress' | 'schedules'> {
+export interface WitnessHost extends Pick<Store<unknown>, 'progress'> {
   readonly pool: PgPool
   readonly settings: PostgresSettings
 }
@@ -101,7 +102,9 @@ export class Witness {
     if (row['answer'] === 'doubt') {
       const { lostTicks } = await import('../../../../domain/schedule/lost-ticks.ts')
       const window = { fromMs: Number(row['from_ms']), toMs: Number(row['to_ms']) }
-      const tickIds = JSON.stringify(await lostTicks(this.#host, window))
+      // Through a function, because the role of a relay or a consumer cannot read the table.
+      const { rows } = await this.#runner.ask(this.#sql.dueSchedules(window), CHECKING)
+      const tickIds = JSON.stringify(await lostTicks(this.#host, window, [rows as DueSchedule[]]))
       // A caller that waits, and a worker that stops, must not be held for all batches.
       const untilMs = performance.now() + CHECK_TURN_MS
       do row = await this.#ask(this.#sql.check({ tickIds }))

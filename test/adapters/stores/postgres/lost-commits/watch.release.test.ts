@@ -6,6 +6,8 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { postgresJs } from '../../../../../src/adapters/stores/postgres-js/index.ts'
 import type { Store } from '../../../../../src/contracts/store/store.ts'
 import { memoryBroker } from '../../../../../tools/memory/broker/index.ts'
+import { rewind } from '../../../../domain/schedule/stored/rewind.ts'
+import { hourly } from '../../../../domain/schedule/stored/stored.cases.ts'
 import {
   ask,
   openShop,
@@ -187,6 +189,20 @@ test('after `restored`, the first claim does not put the calls in doubt again', 
   await shop.letter.add('ann')
   await shop.once.work()
   expect(await settled(restored)).toEqual(['succeeded'])
+})
+
+test('the check of a restored server puts the due tick of a stored schedule in doubt', async () => {
+  const { primary, start, moveTo, letters } = await openShop()
+  const before = start()
+  const { cron, before: agoMs } = hourly()
+  await before.letter.schedule('hourly', { cron, payload: 'ann' })
+  await rewind(before.once, before.letter.name, agoMs(1))
+  const restored = stopped(await (await takeBackup(primary)).restore('point-in-time'))
+  moveTo(restored)
+  await start().once.work()
+  const jobs = 'select from effectively_once.operation where kind is not null'
+  await vi.waitUntil(async () => (await ask(restored, jobs)).length > 0, UNTIL)
+  expect([await settled(restored), letters]).toEqual([['unknown'], []])
 })
 
 test("a relay's role checks a restored server before it publishes, and a role that only reads cannot", async () => {
