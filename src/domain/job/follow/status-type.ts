@@ -34,7 +34,7 @@ export interface JobWait {
 interface Progress {
   /** A cancel has reached it. It may still be compensating. */
   readonly isCancelled: boolean
-  /** The last value of `op.emit`. Absent if there is none, or if it was taken back or erased. */
+  /** The last value of `op.emit`. Absent if the job has emitted none or has taken it back, and after `erase`. */
   readonly output?: unknown
   readonly children: ChildCounts
 }
