@@ -19,7 +19,7 @@ import { refuseUnknownOptions } from '../../src/shared/options.ts'
 import { bounded, pause } from '../../src/shared/waiting.ts'
 import { freePort } from './postgres.ts'
 import { findRabbit, pathFor, type RabbitSearch, startScriptOf } from './rabbitmq-search.ts'
-import { answerTo } from './readiness.ts'
+import { answerTo, isListening } from './readiness.ts'
 import { type NodePorts, reservePorts } from './reserved-ports.ts'
 import { watchFolder } from './watchdog.ts'
 
@@ -132,8 +132,10 @@ export async function startNode(
     return stdout
   }
   const kill = async () => {
-    await group?.kill()
+    if (group === undefined) return
+    await group.kill()
     group = undefined
+    await portClosed(port)
   }
   const start = async () => {
     if (group !== undefined) throw new Error('the RabbitMQ node is already running')
@@ -392,4 +394,10 @@ async function accepting(port: number, group: NodeGroup, timeoutMs: number): Pro
     }
     await pause(25)
   }
+}
+
+/** Only the shell is our child, and it ends before the kernel has closed the sockets of the larger Erlang process. */
+async function portClosed(port: number): Promise<void> {
+  const deadline = performance.now() + STOP_MS
+  while (performance.now() < deadline && (await isListening(port))) await pause(10)
 }

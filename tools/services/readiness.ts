@@ -1,5 +1,5 @@
 /**
- * Readiness: asks a private server that is starting whether it answers yet.
+ * Readiness: asks a private server that is starting whether it answers yet, and one that was killed whether it still listens.
  *
  * @module
  */
@@ -17,5 +17,16 @@ export function answerTo(greeting: string, port: number): Promise<string | undef
     socket.once('connect', () => socket.write(greeting))
     socket.once('data', (data) => end(data.toString()))
     for (const event of ['error', 'timeout', 'close']) socket.once(event, () => end())
+  })
+}
+
+/** False only if a connection is refused: a dying server still accepts connections, and then resets them. */
+export function isListening(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect({ port, host: '127.0.0.1' }, () => {
+      socket.destroy()
+      resolve(true)
+    })
+    socket.once('error', (error: NodeJS.ErrnoException) => resolve(error.code !== 'ECONNREFUSED'))
   })
 }

@@ -215,6 +215,7 @@ const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
   ['dueOldest', sql.dueOldest(queueOfK1)],
   ['dueOfScopes', sql.dueOfScopes({ ...queueOfK1, beside: [] })],
   ['members', sql.members({ ids: [lease.id] })],
+  ['latestRuns', sql.latestRuns({ ids: [lease.id] })],
   ['moveAhead', sql.moveAhead({ id: lease.id, kind: 'k1', version: 1, headStartMs: 0 })],
   ['moveDoubtAhead', sql.moveDoubtAhead({ ...queueOfK1, limit: 20_000, afterMs: 0, overdueMs: 1_000 })],
   ['changeUnstarted', sql.changeUnstarted({ writes: '[]', parent: lease.id, ids: [lease.id] })],
