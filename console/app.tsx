@@ -14,6 +14,7 @@ import { AttentionPage, problemsOf, useAttention } from './pages/attention.tsx'
 import { AuditPage } from './pages/audit.tsx'
 import { MessagesPage, OperationsPage } from './pages/items.tsx'
 import { JobsPage } from './pages/jobs.tsx'
+import { SchedulesPage } from './pages/schedules.tsx'
 import { SearchBox, SearchPage } from './pages/search.tsx'
 import { StatementPage } from './pages/statement.tsx'
 import { SystemPage } from './pages/system.tsx'
@@ -40,6 +41,7 @@ const PAGES = new Map(
     search: SearchPage,
     timeline: TimelinePage,
     jobs: JobsPage,
+    schedules: SchedulesPage,
     operations: OperationsPage,
     messages: MessagesPage,
     system: SystemPage,

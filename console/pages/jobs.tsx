@@ -7,7 +7,7 @@
 import type { JobsFilter, ListedJob } from '../../src/admin/search/list-jobs.ts'
 import { ActButton } from '../acts/act.tsx'
 import { BulkButton } from '../acts/bulk.tsx'
-import { useFilter } from '../data/filter.ts'
+import { scopeOf, useFilter } from '../data/filter.ts'
 import { linkTo, linkToStory, type Parameters } from '../data/place.ts'
 import { useRead } from '../data/read.ts'
 import { Choice, Text } from '../parts/fields.tsx'
@@ -41,6 +41,7 @@ export function JobsPage({ state = 'processing', kind, scope, after }: Parameter
     <>
       {state === 'parked' && kind && <BulkButton act="redrive" filter={filter} />}
       {(filter.waiting ? (kind ?? scope) : state === 'parked' && kind) && <BulkButton act="cancel" filter={filter} />}
+      <a href={linkTo('schedules', { kind, scope })}>Stored schedules</a>
       {after && <a href={linkTo('jobs', typed)}>First page</a>}
       {next && (
         <a class="button" href={linkTo('jobs', { ...typed, after: next })}>
@@ -120,13 +121,4 @@ function Filter({ given, kinds }: { readonly given: Parameters; readonly kinds: 
       <button type="submit">Filter</button>
     </form>
   )
-}
-
-/** The table shows a scope as JSON, and a reader may paste that. */
-function scopeOf(text: string | undefined): JobsFilter['scope'] {
-  try {
-    return text?.startsWith('[') ? (JSON.parse(text) as string[]) : text
-  } catch {
-    return text
-  }
 }

@@ -59,6 +59,7 @@ const CAUSES: Readonly<Record<string, string>> = {
   unknown: 'Result unknown',
   parked: 'Parked',
   'refused-call': 'Parked by a refused call',
+  'lost-final-step': 'May have lost a final step',
   expired: 'Expired, may be a repeat',
   'shared-id': 'Webhook event, may be a repeat',
   'other-secret': 'Webhook event, may be for another route',

@@ -5,9 +5,10 @@
 
 alter table :schema.control
   -- The rows `tenant` and `turn` are named like the hold of a scope. The first has the numbers of kind.setLimit, in per_scope and
-  -- turn_ms. Claims write the second, so they never wait for a transaction that sets a limit.
+  -- turn_ms. Claims write the second, so they never wait for a transaction that sets a limit. A row `final` says that
+  -- jobs of the kind take final steps.
   drop constraint control_part,
-  add constraint control_part check (part in ('kind', 'consumer', 'scope', 'tenant', 'turn')),
+  add constraint control_part check (part in ('kind', 'consumer', 'scope', 'tenant', 'turn', 'final')),
   add column scope text,
   -- The time between two turns: of a tenant, or of the kind and of each of its scopes, as the last claim has brought them.
   add column turn_ms double precision,

@@ -9,7 +9,7 @@ import { EXPIRED } from '../domain/operation/expired/permit.ts'
 import { isSecondRefundReason } from '../domain/payment/second-refund-reason.ts'
 import { bareCallReason } from '../shared/call-reasons.ts'
 import { ACT_FLAGS } from '../shared/cli-command.ts'
-import { isFinalStepReason } from '../shared/final-step-reasons.ts'
+import { isFinalStepReason, isLostCommitsReason } from '../shared/final-step-reasons.ts'
 import { refusedCallIn } from '../shared/refused-reason.ts'
 import { compensatedFailureIn } from '../shared/rethrown-failure-reasons.ts'
 
@@ -87,11 +87,19 @@ export const COMPENSATED_FAILURE_STEP: Advice = [
   'If a handler has changed something after the failure of a step, a redrive runs that step after its compensation, and does not take the compensation back. Look at the later steps first. If they gave back or released what the step needs, restore that by hand, or end the job with `resolve --not-applied`',
 ]
 
-export function isParkedByFinalStep({ reason }: { readonly reason: string | null }): boolean {
-  return isFinalStepReason(reason)
+/** For operations with these reasons that are parked in place of their compensation. */
+export function finalStepAdvice(reasons: readonly (string | null | undefined)[]): Advice[] {
+  return [
+    ...(reasons.some(isFinalStepReason) ? [NO_RETURN_STEP] : []),
+    ...(reasons.some(isLostCommitsReason) ? [LOST_FINAL_STEP] : []),
+  ]
 }
 
-export const NO_RETURN_STEP: Advice = [
+const LOST_FINAL_STEP: Advice = [
+  'Lost commits may hide a final step, such as a payout, so look for it at the provider. If it is not there, a redrive compensates. If it is, correct your books by hand, and end the operation with `resolve --found`',
+]
+
+const NO_RETURN_STEP: Advice = [
   'After a final step, also of a child, nothing is compensated. If you can fix the cause or settle the doubt of the child, redrive. Otherwise correct your books by hand, and end the operation with `resolve --found`, or with `resolve --not-applied --against-evidence`',
 ]
 

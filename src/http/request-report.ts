@@ -120,6 +120,6 @@ export function reportHandlerError<Req>(
   if (response.status >= 500 && !isRefusal) return warnings.failed(error, exchange)
   if (isConsequence(engine, error) || error instanceof EffectRefused) return
   if (response.status >= 500) warnings.alsoFailed('the handler', error, exchange)
-  // With `gate: 'first-statement'` the handler of a duplicate starts and fails, which is no fault of the application.
+  // Without `gate: 'first-statement'` a duplicate never starts its handler, so this error is the application's.
   else if (transaction.eager) warnings.failed(error, exchange)
 }

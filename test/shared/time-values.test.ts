@@ -122,3 +122,18 @@ test('a webhook is signed at an instant as at its Date', () => {
   const sign = (at: DateLike) => stripe({ secrets: 'whsec_test' }).sign({ id: 'evt_1' }, { at })
   expect(sign(Temporal.Instant.fromEpochMilliseconds(DAY_MS))).toEqual(sign(new Date(DAY_MS)))
 })
+
+test('a backoff and a pause take durations', async () => {
+  const store = memory()
+  await using once = createOnce({ store, quiet: true })
+  const backoff = { minMs: { days: 1 }, maxMs: { hours: 24 } }
+  const kind = once.define('trial', { backoff, handler: (_op, _payload: null) => Promise.reject(new Error('no')) })
+  await kind.start(JOB)
+  await once.work({ forMs: 1_000 })
+  expect((await once.admin.show(JOB))?.unfinished?.dueInMs).toBeGreaterThan(23 * HOUR_MS)
+  await once.admin.pause({ kind: 'trial' }, { actor: 'ann', reason: 'a test', forMs: { days: 2 } })
+  store.database.advance(47 * HOUR_MS)
+  expect(await once.admin.pauses()).toHaveLength(1)
+  store.database.advance(2 * HOUR_MS)
+  expect(await once.admin.pauses()).toEqual([])
+})

@@ -19,6 +19,7 @@ export const FOR_VIEWERS: Filters = {
   causes: hasNoFacts,
   items: withBareMoney,
   jobs: (page) => ({ ...page, jobs: page.jobs.map((job) => ({ ...job, reference: null })) }),
+  schedules: hasNoFacts,
   search(found) {
     const hits = found.hits.map((hit) => ({
       ...hit,

@@ -18,6 +18,7 @@ import type { ShownOperation } from '../../src/admin/inspection/show.ts'
 import type { ListedCall } from '../../src/admin/inspection/unaccounted-calls.ts'
 import type { OrderMoney } from '../../src/admin/order-money.ts'
 import type { ShownMessage } from '../../src/admin/reading/message.ts'
+import type { SchedulesFilter } from '../../src/admin/repair/stored-schedules.ts'
 import type { UndoReference } from '../../src/admin/repair/undo.ts'
 import type { JobsFilter, JobsPage, ListedJob } from '../../src/admin/search/list-jobs.ts'
 import type { Hit, Hits } from '../../src/admin/search/query.ts'
@@ -27,6 +28,7 @@ import type { TimelineReference } from '../../src/admin/timeline/timeline.ts'
 import type { BacklogName, Standstill } from '../../src/contracts/store/admin/inspector.ts'
 import type { HeldJobs } from '../../src/contracts/store/job/limits.ts'
 import type { ProcessRow } from '../../src/contracts/store/process-rows.ts'
+import type { SchedulesPage } from '../../src/domain/job/kind-schedules.ts'
 import type { Finding } from '../../src/domain/standstill/finding.ts'
 import type { Pausable, Pause } from '../../src/domain/standstill/pauses.ts'
 import type { StateAdvice } from '../../src/domain/standstill/standstills.ts'
@@ -59,6 +61,7 @@ export interface Reads {
   causes: { given: { of: BulkFilter['of'] }; answer: Causes }
   items: { given: { filter: BulkFilter; after?: string | undefined }; answer: Items }
   jobs: { given: Omit<JobsFilter, 'limit'>; answer: JobsPage }
+  schedules: { given: Omit<SchedulesFilter, 'limit'>; answer: SchedulesPage }
   system: { given: Nothing; answer: System }
   /** With `isEach`, the entries of a bulk act have a row each. */
   audit: { given: Omit<AuditFilter, 'limit'> & { isEach?: boolean | undefined }; answer: AuditPage }

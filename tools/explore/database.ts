@@ -7,7 +7,7 @@
  */
 
 import { frame } from '../../src/adapters/stores/pglite/frame.ts'
-import { REJECTION_POSITION } from '../../src/contracts/store/job/job-store.ts'
+import { REJECTION_POSITION } from '../../src/contracts/store/job/step-formats.ts'
 import { PASSED_MARK } from '../../src/domain/stored/marks.ts'
 import { withTimers } from './clock.ts'
 import { SharedStatements } from './shared-statements.ts'

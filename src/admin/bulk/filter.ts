@@ -9,6 +9,7 @@ import { EXPIRED } from '../../domain/operation/expired/permit.ts'
 import type { ScopeInput } from '../../domain/operation/identity.ts'
 import { withPlace } from '../../domain/stored/failure-text.ts'
 import { OTHER_SECRET, OTHER_TYPE, SHARED_ID } from '../../domain/stored/parked-webhook-reasons.ts'
+import { isLostCommitsReason } from '../../shared/final-step-reasons.ts'
 import { booleanOption, choiceOption, describe, refuseUnknownOptions } from '../../shared/options.ts'
 import { refusedCallIn } from '../../shared/refused-reason.ts'
 import { periodOf } from '../period.ts'
@@ -69,8 +70,10 @@ export const WHERE = 'once.admin.bulk'
 /** `refused-call`: the refusal has parked the operation. A redrive of `refused` takes those too. */
 export const REFUSED_CAUSES: readonly string[] = ['refused', 'refused-call']
 
+const LOST_FINAL_STEP = 'lost-final-step'
+
 /** Such work may have been applied before, or be another route's, so a redrive takes it only if the operator names the cause. */
-const DOUBTFUL: readonly string[] = [EXPIRED, SHARED_ID, OTHER_SECRET, OTHER_TYPE]
+const DOUBTFUL: readonly string[] = [EXPIRED, SHARED_ID, OTHER_SECRET, OTHER_TYPE, LOST_FINAL_STEP]
 
 const STOPPED_CAUSES = {
   operations: ['parked', ...DOUBTFUL, 'unknown', ...REFUSED_CAUSES],
@@ -101,6 +104,7 @@ const whereOf = (act: Purpose) => (act === 'list' ? 'once.admin.matching' : WHER
 export function causeOf(shelf: Shelf, { reason, lastError }: BulkRow): string {
   if (shelf === 'refused' || shelf === 'unknown') return shelf
   if (shelf === 'parked' && refusedCallIn(lastError) !== undefined) return 'refused-call'
+  if (shelf === 'parked' && isLostCommitsReason(lastError)) return LOST_FINAL_STEP
   if (shelf === 'parked') return DOUBTFUL.find((cause) => cause === lastError) ?? shelf
   if (shelf === 'outboxQuarantine' || shelf === 'inboxQuarantine') return reason
   const of = shelf === 'processing' ? 'operations' : shelf === 'outboxParked' ? 'outbox' : 'inbox'

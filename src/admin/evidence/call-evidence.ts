@@ -4,7 +4,8 @@
  * @module
  */
 
-import { LOOKS_PROVEN, LOOKS_REFUTED, type StepRecord } from '../../contracts/store/job/job-store.ts'
+import type { StepRecord } from '../../contracts/store/job/job-store.ts'
+import { LOOKS_PROVEN, LOOKS_REFUTED } from '../../contracts/store/job/step-formats.ts'
 import { evidenceOf, type StoredEvidence } from '../../domain/effect/repair-evidence.ts'
 import { shellWord } from '../../shared/shell-word.ts'
 

@@ -10,6 +10,7 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import { formerRows } from '../../domain/process/read.ts'
 import { controlOf, type Pausable, pausableOf, pausesIn } from '../../domain/standstill/pauses.ts'
 import { integerOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
+import { type Duration, millisecondsOf } from '../../shared/time-values.ts'
 import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
 import { type ActOptions, checkAct } from '../actor-and-reason.ts'
 import { explain } from '../repair/read-state-for-notice.ts'
@@ -21,7 +22,7 @@ export type PauseReference = { readonly kind: string } | { readonly listener: st
 
 export interface PauseOptions extends ActOptions {
   /** Milliseconds after which the pause ends by itself, at most 365 days. Default: it lasts until `resume`. */
-  readonly forMs?: number | undefined
+  readonly forMs?: number | Duration | undefined
 }
 
 const PARTS = ['kind', 'listener', 'consumer'] as const
@@ -38,7 +39,7 @@ export async function pause(
   checkAct(options)
   refuseUnknownOptions(where, options, ['actor', 'reason', 'onNotice', 'forMs'])
   const { actor, reason } = options
-  const forMs = integerOption(`${where} forMs`, options.forMs, FOR) || undefined
+  const forMs = integerOption(`${where} forMs`, millisecondsOf(`${where} forMs`, options.forMs), FOR) || undefined
   const controls = await controlsOf(where, engine)
   await controls.pause(controlOf(target), forMs, { act: `${target.part}.pause`, actor, reason })
   const known = await knownNames(engine, target.part)

@@ -8,7 +8,8 @@
  */
 
 import type { RefusedEntry } from '../../contracts/store/effect/refused-work.ts'
-import { type JobStore, REJECTION_POSITION, REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
+import type { JobStore } from '../../contracts/store/job/job-store.ts'
+import { REJECTION_POSITION, REJECTION_STEP } from '../../contracts/store/job/step-formats.ts'
 
 type Jobs = Pick<JobStore<unknown>, 'refused' | 'steps'>
 

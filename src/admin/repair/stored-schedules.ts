@@ -27,6 +27,7 @@ import { checkAct, type DryRunOptions, flagOf } from '../actor-and-reason.ts'
 import { checkId } from '../reference.ts'
 
 export interface SchedulesFilter extends SchedulePaging {
+  readonly id?: string | undefined
   readonly kind?: string | undefined
   /** Only the schedules whose scope begins with these parts, such as a tenant. */
   readonly scope?: ScopeInput | undefined
@@ -40,11 +41,12 @@ const TRIES_MAX = 50
 
 export async function listSchedules(engine: Engine<unknown>, filter: SchedulesFilter = {}): Promise<SchedulesPage> {
   const where = 'once.admin.schedules'
-  refuseUnknownOptions(where, filter, ['kind', 'scope', 'limit', 'after'])
+  refuseUnknownOptions(where, filter, ['id', 'kind', 'scope', 'limit', 'after'])
+  const id = filter.id === undefined ? undefined : checkId(filter.id)
   const kind = filter.kind === undefined ? undefined : checkKind(where, filter.kind)
   const scopeStart = filter.scope === undefined ? undefined : scopeStartOf(filter.scope)
   const store = await schedulesIn(engine.store)
-  return await listPage(where, filter, (page) => store.page({ ...page, kind, scopeStart }), listedOf)
+  return await listPage(where, filter, (page) => store.page({ ...page, id, kind, scopeStart }), listedOf)
 }
 
 export async function unschedule(

@@ -4,7 +4,8 @@
  * @module
  */
 
-import { type JobRecord, LOOKS_PROVEN } from '../../contracts/store/job/job-store.ts'
+import type { JobRecord } from '../../contracts/store/job/job-store.ts'
+import { LOOKS_PROVEN } from '../../contracts/store/job/step-formats.ts'
 import type { WhyWaiting } from '../../domain/standstill/why-waiting.ts'
 import { isCancelled } from '../../domain/stored/cancel-flag.ts'
 import { age } from '../age-text.ts'
@@ -19,14 +20,13 @@ import {
   callerStep,
   changedStep,
   expiredStep,
+  finalStepAdvice,
   hasCompensatedFailure,
   hasOtherCode,
   isKept,
   isParkedByCall,
-  isParkedByFinalStep,
   isParkedByRefusal,
   isSecondRefund,
-  NO_RETURN_STEP,
   needsCaller,
   REFUSED_CALL_STEP,
   redriveStep,
@@ -102,7 +102,7 @@ function steps(operation: LinkedOperation, job: JobRecord, why: WhyWaiting | und
   if (job.state === 'parked' && isParkedByRefusal(job)) next.push(['needsCare', REFUSED_CALL_STEP])
   if (isParkedByCall(job)) next.push(['needsCare', BOUNDED_CALL_STEP])
   if (dueInMs === null && hasCompensatedFailure(job)) next.push(['needsCare', COMPENSATED_FAILURE_STEP])
-  if (isParkedByFinalStep(job)) next.push(['needsCare', NO_RETURN_STEP])
+  for (const advice of finalStepAdvice([job.reason])) next.push(['needsCare', advice])
   if (hasOtherCode(job)) next.push(['hasOtherCode', changedStep(id)])
   if (needsCaller(job)) next.push(['needsCaller', callerStep([job], id)])
   if (why !== undefined) next.push(dueStep(noun, why, nowMs))

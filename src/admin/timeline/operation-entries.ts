@@ -5,17 +5,13 @@
  */
 
 import type { StepLineage } from '../../contracts/store/admin/lineage.ts'
-import {
-  ENCRYPTED,
-  LOOKS_PROVEN,
-  REJECTION_STEP,
-  type StepRecord,
-  type StoredEffect,
-} from '../../contracts/store/job/job-store.ts'
+import type { StepRecord, StoredEffect } from '../../contracts/store/job/job-store.ts'
 import { RESTORED_STEP } from '../../contracts/store/job/lost-window.ts'
 import { ROUND_VERSION } from '../../contracts/store/job/signal.ts'
+import { ENCRYPTED, LOOKS_PROVEN, REJECTION_STEP } from '../../contracts/store/job/step-formats.ts'
 import { isSignal } from '../../domain/job/step/signal-value-and-answers.ts'
 import { endedWithoutAnswer, isRefusedResult } from '../../domain/stored/call-doubt.ts'
+import { EXHAUSTED_MARK, PASSED_MARK } from '../../domain/stored/marks.ts'
 import { isRunOf, mayBeLaterRun } from '../../domain/stored/runs-per-key.ts'
 import { isEndOfWait, withWait } from '../../domain/stored/wait-names.ts'
 import type { StoredLink } from '../stored-links.ts'
@@ -159,6 +155,10 @@ function stepEntries(operation: LinkedOperation, step: StepRecord, times: StepLi
       : 'may have run in the window that a fail-over or restore lost'
     return [entryOf(operation, 'inDoubt', `${operation.noun} ${text}`, { atMs })]
   }
+  if (name === EXHAUSTED_MARK)
+    return [entryOf(operation, 'exhausted', `${operation.noun} gave up, so its outcome is EXHAUSTED`, { atMs })]
+  if (name === PASSED_MARK)
+    return [entryOf(operation, 'passed', `${operation.noun} passed a final step, so nothing is compensated`, { atMs })]
   if (name === REJECTION_STEP)
     return [entryOf(operation, 'compensating', `${operation.noun} began its compensation`, { atMs })]
   if (state === 'refused') return [entryOf(operation, 'stepFailed', `the step ${name} of ${operation.noun} failed`)]

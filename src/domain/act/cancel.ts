@@ -15,8 +15,8 @@ import {
   type RowWrite,
   type Write,
 } from '../../contracts/store/job/job-changes.ts'
-import { REJECTION_POSITION } from '../../contracts/store/job/job-store.ts'
 import type { JobView, StepView, View } from '../../contracts/store/job/job-view.ts'
+import { REJECTION_POSITION } from '../../contracts/store/job/step-formats.ts'
 import { isInDoubt } from '../stored/call-doubt.ts'
 import { isCancelled } from '../stored/cancel-flag.ts'
 import { hasMark, PASSED_MARK } from '../stored/marks.ts'

@@ -5,8 +5,8 @@
  */
 
 import { type Changing, type Decision, type Outcome, type Write } from '../../contracts/store/job/job-changes.ts'
-import { REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
 import type { JobView } from '../../contracts/store/job/job-view.ts'
+import { REJECTION_STEP } from '../../contracts/store/job/step-formats.ts'
 import { isInDoubt } from '../stored/call-doubt.ts'
 import { FINAL_MARK, hasMark, PASSED_MARK } from '../stored/marks.ts'
 import { compensateFirst } from './cancel.ts'

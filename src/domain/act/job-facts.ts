@@ -5,10 +5,10 @@
  */
 
 import type { Write } from '../../contracts/store/job/job-changes.ts'
-import { ENCRYPTED, REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
 import type { JobView, StepView, View } from '../../contracts/store/job/job-view.ts'
 import { FINISHING } from '../../contracts/store/job/limits.ts'
 import { WAIT_VERSION } from '../../contracts/store/job/signal.ts'
+import { ENCRYPTED, REJECTION_STEP } from '../../contracts/store/job/step-formats.ts'
 import { isCancelled } from '../stored/cancel-flag.ts'
 import { DETAIL_CHARS_MAX } from '../stored/failure-text.ts'
 import { FINAL_MARK } from '../stored/marks.ts'

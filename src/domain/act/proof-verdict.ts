@@ -9,8 +9,9 @@
 
 import type { VersionedAct } from '../../contracts/store/admin-act.ts'
 import type { CallChanges } from '../../contracts/store/job/job-changes.ts'
-import { ENCRYPTED, type Lease, LOOKS_PROVEN, LOOKS_REFUTED, NO_RESULT } from '../../contracts/store/job/job-store.ts'
+import type { Lease } from '../../contracts/store/job/job-store.ts'
 import type { CallView } from '../../contracts/store/job/job-view.ts'
+import { ENCRYPTED, LOOKS_PROVEN, LOOKS_REFUTED, NO_RESULT } from '../../contracts/store/job/step-formats.ts'
 import { type StepState } from '../../contracts/store/job/step-state.ts'
 import { isGivenUpCall, isInDoubt, isRefusedResult } from '../stored/call-doubt.ts'
 import { areOfOtherTexts, idHashOf, NO_TEXT } from '../stored/call-hashes.ts'

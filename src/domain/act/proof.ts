@@ -9,9 +9,10 @@
 
 import type { Act } from '../../contracts/store/admin-act.ts'
 import { type CallChanges, type Changing, type Decision, type Write } from '../../contracts/store/job/job-changes.ts'
-import { type EffectReference, type JobStore, NO_RESULT } from '../../contracts/store/job/job-store.ts'
+import type { EffectReference, JobStore } from '../../contracts/store/job/job-store.ts'
 import type { JobView, ListedCall, View } from '../../contracts/store/job/job-view.ts'
 import type { StoredEnd } from '../../contracts/store/job/signal.ts'
+import { NO_RESULT } from '../../contracts/store/job/step-formats.ts'
 import { idHashOf } from '../stored/call-hashes.ts'
 import { hasOutcome, stepOf } from './job-facts.ts'
 import { audited, perform } from './perform.ts'

@@ -6,8 +6,8 @@
 
 import type { VersionedAct } from '../../contracts/store/admin-act.ts'
 import { type Changing, type Decision, type Outcome, type Write } from '../../contracts/store/job/job-changes.ts'
-import { REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
 import type { JobView } from '../../contracts/store/job/job-view.ts'
+import { REJECTION_STEP } from '../../contracts/store/job/step-formats.ts'
 import { isOpenCall } from '../stored/call-doubt.ts'
 import { hasOutcome, isRejecting, liveJob } from './job-facts.ts'
 import { audited, perform } from './perform.ts'

@@ -6,9 +6,9 @@
 
 import type { VersionedAct } from '../../contracts/store/admin-act.ts'
 import { type Changing, type Decision, type Write } from '../../contracts/store/job/job-changes.ts'
-import { REJECTION_POSITION, REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
 import type { JobView, View } from '../../contracts/store/job/job-view.ts'
 import { SIGNALS_MAX, type StoredEnd } from '../../contracts/store/job/signal.ts'
+import { REJECTION_POSITION, REJECTION_STEP } from '../../contracts/store/job/step-formats.ts'
 import { FINAL_MARK } from '../stored/marks.ts'
 import { messageName, signalName } from '../stored/wait-names.ts'
 import {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { LOOKS_PROVEN } from '../../contracts/store/job/job-store.ts'
+import { LOOKS_PROVEN } from '../../contracts/store/job/step-formats.ts'
 import { looksDeclined } from '../payment/decline.ts'
 import type { Classified } from '../provider/index.ts'
 import { isPaymentProfile } from '../provider/payment-profiles.ts'

@@ -6,7 +6,8 @@
  * @module
  */
 
-import { LOOKS_PROVEN, LOOKS_REFUTED, type StoredEffect } from '../../contracts/store/job/job-store.ts'
+import type { StoredEffect } from '../../contracts/store/job/job-store.ts'
+import { LOOKS_PROVEN, LOOKS_REFUTED } from '../../contracts/store/job/step-formats.ts'
 import { type StepState } from '../../contracts/store/job/step-state.ts'
 import type { Classified } from '../provider/index.ts'
 import { aftermath, type SpoiledKey } from './next-action.ts'

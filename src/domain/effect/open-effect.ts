@@ -5,8 +5,9 @@
  */
 
 import type { CompensationVerdict } from '../../contracts/store/effect/uncompensated-steps.ts'
-import { LOOKS_PROVEN, type StepRecord } from '../../contracts/store/job/job-store.ts'
+import type { StepRecord } from '../../contracts/store/job/job-store.ts'
 import type { LostWindow } from '../../contracts/store/job/lost-window.ts'
+import { LOOKS_PROVEN } from '../../contracts/store/job/step-formats.ts'
 import { standingFor } from '../../shared/on-error.ts'
 import { showsMoney } from '../payment/facts.ts'
 import type { FailedCall } from './call-end.ts'

@@ -4,7 +4,8 @@
  * @module
  */
 
-import { LOOKS_REFUTED, type StepRecord } from '../../contracts/store/job/job-store.ts'
+import type { StepRecord } from '../../contracts/store/job/job-store.ts'
+import { LOOKS_REFUTED } from '../../contracts/store/job/step-formats.ts'
 import { after, type CallState } from './call-state.ts'
 import { askReconcile, type Reconciliation } from './call-with-timeout.ts'
 import { judgeNotApplied } from './next-action.ts'

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { GIVEN_UP_VERSION } from '../../contracts/store/job/job-store.ts'
+import { GIVEN_UP_VERSION } from '../../contracts/store/job/step-formats.ts'
 import { UnsavedAnswer } from '../lease/unsaved-answer.ts'
 import { OUTCOME_VERSION } from '../operation/outcome.ts'
 import { certainDeclineOf, type Refusing } from '../payment/declined-result.ts'

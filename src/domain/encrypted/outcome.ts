@@ -7,7 +7,7 @@
  * @module
  */
 
-import { ENCRYPTED, NO_RESULT } from '../../contracts/store/job/job-store.ts'
+import { ENCRYPTED, NO_RESULT } from '../../contracts/store/job/step-formats.ts'
 import type {
   FoundRecord,
   NewRecord,

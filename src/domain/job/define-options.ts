@@ -46,7 +46,7 @@ export interface LiveKindOptions<Tx, Payload, Result, Earlier = Payload, Input =
   /**
    * Backoff between failed attempts, with random jitter, as `{ minMs, maxMs }`. Each may be up to 30 days. Default 1 s to 5 min.
    */
-  readonly backoff?: Partial<Backoff> | undefined
+  readonly backoff?: { readonly [Half in keyof Backoff]?: number | Duration } | undefined
   /**
    * Encrypts the payload, the outcome and everything that steps store with AES-256-GCM. If only some kinds or routes are encrypted,
    * every kind must have this option; `null` says that it needs no keys of its own. Default: `encryption` of `createOnce`.

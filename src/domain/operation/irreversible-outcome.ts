@@ -4,7 +4,7 @@
  * @module
  */
 
-import { NO_RESULT } from '../../contracts/store/job/job-store.ts'
+import { NO_RESULT } from '../../contracts/store/job/step-formats.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { type EncodedOutcome, encodeOutcome, OUTCOME_VERSION } from './outcome.ts'
 

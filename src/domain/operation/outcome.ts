@@ -3,13 +3,14 @@
  *
  * The first caller gets the decoded stored form too, so that it and every replay see the same (I3). A value that JSON
  * would change silently is refused before anything is committed (B19): BigInt, Date, Buffer, undefined in a list,
- * NaN, class instances. An undefined field is dropped, because it reads the same afterwards. Text is stored as text, so U+0000 and lone surrogates survive as escapes.
+ * NaN, class instances. An undefined field is dropped, because it reads the same afterwards.
+ * Text is stored as text, so U+0000 and lone surrogates survive as escapes.
  *
  * @module
  */
 
 import { ERASED } from '../../contracts/store/admin/eraser.ts'
-import { ENCRYPTED, NO_RESULT } from '../../contracts/store/job/job-store.ts'
+import { ENCRYPTED, NO_RESULT } from '../../contracts/store/job/step-formats.ts'
 import type { OperationRecord } from '../../contracts/store/operation/operation-store.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { isLongInteger, parseExactly, stringifyExactly } from '../../shared/exact-json.ts'

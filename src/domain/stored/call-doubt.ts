@@ -4,13 +4,8 @@
  * @module
  */
 
-import {
-  ENCRYPTED,
-  GIVEN_UP_VERSION,
-  LOOKS_PROVEN,
-  NO_RESULT,
-  type StepRecord,
-} from '../../contracts/store/job/job-store.ts'
+import type { StepRecord } from '../../contracts/store/job/job-store.ts'
+import { ENCRYPTED, GIVEN_UP_VERSION, LOOKS_PROVEN, NO_RESULT } from '../../contracts/store/job/step-formats.ts'
 import { type StepState } from '../../contracts/store/job/step-state.ts'
 
 /** Whether the last call of an effect may have been applied although no answer is stored. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { ENCRYPTED, FAILURE_VERSION, GIVEN_UP_VERSION } from '../../contracts/store/job/job-store.ts'
+import { ENCRYPTED, FAILURE_VERSION, GIVEN_UP_VERSION } from '../../contracts/store/job/step-formats.ts'
 import { MARK_VERSION } from './marks.ts'
 
 export function isEncryptedResult(resultVersion: number): boolean {

@@ -5,18 +5,18 @@
  */
 
 import type { CallChanges, WriteOf } from '../../contracts/store/job/job-changes.ts'
-import {
-  type EffectChange,
-  type EffectIntent,
-  LOOKS_PROVEN,
-  type NewStep,
-  type StepRecord,
-  type StoredEffect,
-  type UnknownEffect,
+import type {
+  EffectChange,
+  EffectIntent,
+  NewStep,
+  StepRecord,
+  StoredEffect,
+  UnknownEffect,
 } from '../../contracts/store/job/job-store.ts'
 import type { StepView } from '../../contracts/store/job/job-view.ts'
 import type { LostWindow } from '../../contracts/store/job/lost-window.ts'
 import { END_POSITION } from '../../contracts/store/job/signal.ts'
+import { LOOKS_PROVEN } from '../../contracts/store/job/step-formats.ts'
 import { isInDoubt } from './call-doubt.ts'
 import { idHashOf, referenceHashOf } from './call-hashes.ts'
 

@@ -26,8 +26,6 @@ export interface Captured {
 }
 
 /**
- * Returns a promise only if the body has to be read from a stream.
- *
  * @param live - Takes a successful response of unknown length.
  */
 export async function captureResponse(

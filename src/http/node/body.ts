@@ -9,6 +9,7 @@
 
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
+import { finished } from 'node:stream/promises'
 import { isJson, parseMediaType } from '../../fingerprint/media-type.ts'
 import { arrivesUnread, hasArrived } from '../../patches/http/internals.ts'
 import {
@@ -55,6 +56,11 @@ export async function readBody(
   if (known !== undefined) return known
   if (hasNoBody(request)) return { bytes: NO_BODY, contentDecoded: false }
   if (Number(request.headers['content-length'] ?? 0) > bytesMax) return 'too-large'
+  // A listener of earlier middleware is still collecting the body, so `rawBody` has only its beginning.
+  if (request.readableDidRead && request.readableFlowing === true && !request.readableEnded) {
+    await finished(request, { writable: false }).catch(ignore)
+    if (!request.readableEnded) return 'gone'
+  }
   if (request.readableDidRead || request.readableEnded) return keptBody(parsed, request, bytesMax)
   const bytes = await readAndPutBack(request, bytesMax)
   if (!Buffer.isBuffer(bytes)) return bytes

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { ENCRYPTED } from '../../contracts/store/job/job-store.ts'
+import { ENCRYPTED } from '../../contracts/store/job/step-formats.ts'
 import type { OperationRecord } from '../../contracts/store/operation/operation-store.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { refuseNotApplied, refuseOther } from '../../domain/operation/operation.ts'

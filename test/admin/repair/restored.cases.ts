@@ -345,6 +345,48 @@ export function restoredTests(open: () => Promise<Database>): void {
     expect([calls, await states()]).toEqual([1, ['refund unknown']])
   })
 
+  test.for(['cancel', 'lost approval', 'cancel of its parent'])(
+    'a job that may have lost its final step is parked in place of its compensation: %s',
+    async (way) => {
+      const { database, once, calls, send, restore, states, drain } = await scene()
+      const release = (op: Op) => op.onRejected('release', () => void calls.push('release'))
+      const payout = (op: Op) =>
+        op.effect('payout', { request: null, delivery: 'at-most-once', final: true, call: () => calls.push('payout') })
+      const child = once.define('payout', { key: (id: string) => id, handler: payout })
+      const handlerOf = (pay: (op: Op, id: string) => Promise<unknown>) => async (op: Op, id: string) => {
+        await op.memo('hold', () => id)
+        release(op)
+        if ((await op.waitFor('approved', { timeoutMs: DAY })).timedOut) return rejected({ code: 'LATE' })
+        return await pay(op, id)
+      }
+      const viaChild = async (op: Op, id: string) => {
+        const jobs = await op.startChildren('pay', child, [id], { mayStay: true })
+        await op.waitUntil('paid', () => child.outcomes(jobs), { timeoutMs: DAY })
+      }
+      const key = (id: string) => id
+      const kind = once.define('withdraw', { key, handler: handlerOf(way.endsWith('parent') ? viaChild : payout) })
+      const harmless = once.define('order', { key, handler: handlerOf((op) => send(op, 'mail', 'at-least-once')) })
+      await Promise.all([kind.add('earlier'), kind.add('lost'), harmless.add('order')])
+      await kind.signal('earlier', 'approved', true)
+      await eventually('the earlier one is paid', () => drain().then(() => calls.length > 0))
+      await restore()
+      if (way === 'lost approval') await database.endWaits()
+      else await Promise.all([kind.cancel('lost'), harmless.cancel('order')])
+      await drain()
+      expect(await states()).toEqual(expect.arrayContaining(['order rejected', 'withdraw parked']))
+      const { id = '' } = (await once.admin.unfinished()).find(({ key }) => key === 'lost') ?? {}
+      expect((await once.admin.timeline({ id })).next.map(({ text }) => text).join()).toContain('at the provider')
+      expect(calls).toEqual(['payout', 'release'])
+
+      await once.admin.redrive({ id }, ACT)
+      await drain()
+      expect([calls, await states()]).toEqual([
+        ['payout', 'release', 'release'],
+        expect.arrayContaining(['withdraw rejected']),
+      ])
+    },
+  )
+
   test('an encrypted job is in doubt too, also with refusePlain', async () => {
     const { once, calls, send, restore, states, drain } = await scene()
     const encryption = { keys: { k1: Buffer.alloc(32, 1) }, current: 'k1', refusePlain: true }

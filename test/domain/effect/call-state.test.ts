@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { LOOKS_PROVEN, LOOKS_REFUTED } from '../../../src/contracts/store/job/job-store.ts'
+import { LOOKS_PROVEN, LOOKS_REFUTED } from '../../../src/contracts/store/job/step-formats.ts'
 import { after, beginning, type CallState, type EffectEvent } from '../../../src/domain/effect/call-state.ts'
 import type { AnswerKind } from '../../../src/domain/provider/index.ts'
 

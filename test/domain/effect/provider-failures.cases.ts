@@ -1,7 +1,7 @@
 /** A provider throttles, is down, or contradicts a proof. The cases hold on every store. */
 
 import { describe, expect, test, vi } from 'vitest'
-import { LOOKS_PROVEN } from '../../../src/contracts/store/job/job-store.ts'
+import { LOOKS_PROVEN } from '../../../src/contracts/store/job/step-formats.ts'
 import { found, notApplied } from '../../../src/index.ts'
 import { readsKey } from '../../support/reads-key.ts'
 import { ACT, CANCELLED, down, Gate, type Shop } from '../job/cancel/cancel.cases.ts'

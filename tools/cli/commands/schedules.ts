@@ -6,12 +6,12 @@
 
 import type { Command } from 'commander'
 import type { SchedulesFilter } from '../../../src/admin/repair/stored-schedules.ts'
-import type { SchedulesPage } from '../../../src/domain/job/kind-schedules.ts'
 import type { CliIo } from '../io.ts'
+import { schedulesText } from '../list/schedules.ts'
 import { withSameTarget } from '../list/target-flags.ts'
 import { type OnceFlags, onceOptions, withOnce } from '../load-once.ts'
 import { SCOPE_FILTER } from '../scope-flag.ts'
-import { actCommand, jsonLine, type NextStep, tableText } from '../table.ts'
+import { jsonLine } from '../table.ts'
 import { wholeNumber } from '../whole-number.ts'
 
 export function schedules(program: Command, io: CliIo): void {
@@ -26,24 +26,4 @@ export function schedules(program: Command, io: CliIo): void {
       if (flags.json === true) io.out(jsonLine(page))
       else withSameTarget(io, flags).out(schedulesText(page) || 'No stored schedule matches.')
     })
-}
-
-function schedulesText(page: SchedulesPage): string {
-  const next: NextStep[] = [['To remove one', actCommand('unschedule ID')]]
-  if (page.after !== undefined) next.push(['To see more, add this option', `--after ${page.after}`])
-  return tableText({
-    title: 'Stored schedules',
-    columns: ['ID', 'KIND', 'SCOPE', 'KEY', 'TIMES', 'NEXT', 'MISSED', 'FAILURE'],
-    rows: page.schedules.map(({ id, kind, scope, key, cron, timeZone, everyMs, nextAtMs, missed, failure }) => [
-      id,
-      kind,
-      JSON.stringify(scope),
-      key,
-      cron === undefined ? `every ${everyMs} ms` : `${cron} ${timeZone ?? 'UTC'}`,
-      nextAtMs === null ? null : new Date(nextAtMs).toISOString(),
-      missed || null,
-      failure ?? null,
-    ]),
-    next,
-  })
 }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { ENCRYPTED } from '../../../src/contracts/store/job/job-store.ts'
+import { ENCRYPTED } from '../../../src/contracts/store/job/step-formats.ts'
 import type { Session } from '../../probe/database.ts'
 import { UsageError } from '../io.ts'
 

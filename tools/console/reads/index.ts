@@ -11,7 +11,7 @@ import { causes } from './causes.ts'
 import { searchUnquoted } from './search.ts'
 import { systemRead } from './system.ts'
 
-type Name = 'attention' | 'unaccounted' | 'search' | 'causes' | 'items' | 'jobs' | 'system'
+type Name = 'attention' | 'unaccounted' | 'search' | 'causes' | 'items' | 'jobs' | 'schedules' | 'system'
 
 const PAGE_ITEMS = 25
 
@@ -34,6 +34,7 @@ export function stateReads(): { readonly [One in Name]: Read<One> } {
       return { ...page, money: filter.of === 'operations' ? await admin.money(page.items.map(({ id }) => id)) : [] }
     },
     jobs: (admin, filter) => admin.jobs({ ...filter, limit: PAGE_ITEMS }),
+    schedules: (admin, filter) => admin.schedules({ ...filter, limit: PAGE_ITEMS }),
     system: systemRead(),
   }
 }

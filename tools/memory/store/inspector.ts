@@ -11,7 +11,8 @@ import {
   type StandstillPlace,
   type StandstillState,
 } from '../../../src/contracts/store/admin/inspector.ts'
-import { type JobSummary, LOOKS_PROVEN } from '../../../src/contracts/store/job/job-store.ts'
+import type { JobSummary } from '../../../src/contracts/store/job/job-store.ts'
+import { LOOKS_PROVEN } from '../../../src/contracts/store/job/step-formats.ts'
 import { controlName } from '../../../src/domain/claim/limits.ts'
 import type { EffectRow } from '../../../src/domain/stored/step-rows.ts'
 import type { MemoryInbox } from './inbox.ts'

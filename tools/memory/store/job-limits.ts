@@ -40,6 +40,14 @@ export class MemoryLimits implements KindControls {
     return this.hasPause(name)
   }
 
+  async noteFinalSteps(name: string): Promise<void> {
+    this.#row(name).hasFinalSteps = true
+  }
+
+  async hasFinalSteps(name: string): Promise<boolean> {
+    return this.#row(name).hasFinalSteps === true
+  }
+
   async holdBack(name: string, forMs: number, cause: HoldCause): Promise<void> {
     const row = this.#row(name)
     const [scope, untilMs] = [cause.scope ?? '', this.#table.now + forMs]

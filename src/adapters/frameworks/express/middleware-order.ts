@@ -5,10 +5,10 @@
  * @module
  */
 
-import { subscribe } from 'node:diagnostics_channel'
 import type { ServerResponse } from 'node:http'
 import { lentContext } from '../../../http/handler/attach-context.ts'
 import type { Policy } from '../../../http/policy.ts'
+import { subscribeToResponses } from '../../../patches/finished-responses.ts'
 import {
   type Layer,
   layersOf,
@@ -33,13 +33,7 @@ export function watchOrder(middleware: object, policy: Policy<never>): void {
   policies.set(middleware, policy)
   if (isSubscribed) return
   isSubscribed = true
-  subscribe('http.server.response.finish', (finished) => {
-    try {
-      check(finished as Finished)
-    } catch {
-      // The channel also has the requests of other frameworks, and an error here would end the process.
-    }
-  })
+  subscribeToResponses((finished) => check(finished as Finished))
 }
 
 function check({ request, response }: Finished): void {

@@ -4,8 +4,9 @@
  * @module
  */
 
-import { ENCRYPTED, type StepRecord } from '../../../contracts/store/job/job-store.ts'
+import type { StepRecord } from '../../../contracts/store/job/job-store.ts'
 import { WAIT_VERSION, type Wait } from '../../../contracts/store/job/signal.ts'
+import { ENCRYPTED } from '../../../contracts/store/job/step-formats.ts'
 import { isSignal } from '../../../domain/job/step/signal-value-and-answers.ts'
 import type { Direction } from '../../../domain/payment/direction.ts'
 import { paymentObjectOf, paymentStateOf } from '../../../domain/payment/state.ts'

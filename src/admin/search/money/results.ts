@@ -5,7 +5,8 @@
  */
 
 import type { CallRow } from '../../../contracts/store/admin/call-finder.ts'
-import { LOOKS_PROVEN, type StepRecord } from '../../../contracts/store/job/job-store.ts'
+import type { StepRecord } from '../../../contracts/store/job/job-store.ts'
+import { LOOKS_PROVEN } from '../../../contracts/store/job/step-formats.ts'
 import type { Store } from '../../../contracts/store/store.ts'
 import { perform } from '../../../domain/act/perform.ts'
 import type { StoredFacts } from '../../../domain/payment/facts.ts'

@@ -1,5 +1,5 @@
 /**
- * Handlers: those of a kind by version, from its options `handler` and `earlier`. ../owner/attempt.ts chooses among those of a list.
+ * Handlers: those of a kind by version, from its options `handler` and `earlier`. ../owner/run-handler.ts chooses among those of a list.
  *
  * @module
  */

@@ -5,7 +5,8 @@
  */
 
 import type { Ended } from '../../../contracts/store/job/family.ts'
-import { ENCRYPTED, NO_RESULT, type StepRecord } from '../../../contracts/store/job/job-store.ts'
+import type { StepRecord } from '../../../contracts/store/job/job-store.ts'
+import { ENCRYPTED, NO_RESULT } from '../../../contracts/store/job/step-formats.ts'
 import type { OperationRecord } from '../../../contracts/store/operation/operation-store.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { decryptText, encryptText, isEncrypted } from '../../../encryption/text.ts'

@@ -8,17 +8,10 @@
  * @module
  */
 
-import {
-  type Carried,
-  ENCRYPTED,
-  type JobStore,
-  type Lease,
-  type NewStep,
-  NO_RESULT,
-  type StepRecord,
-} from '../../../contracts/store/job/job-store.ts'
+import type { Carried, JobStore, Lease, NewStep, StepRecord } from '../../../contracts/store/job/job-store.ts'
 import { RESTORED_STEP } from '../../../contracts/store/job/lost-window.ts'
 import type { OutputRow } from '../../../contracts/store/job/output.ts'
+import { ENCRYPTED, NO_RESULT } from '../../../contracts/store/job/step-formats.ts'
 import type { Store } from '../../../contracts/store/store.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { decryptText, encryptText, isEncrypted, keyMissing } from '../../../encryption/text.ts'
@@ -49,7 +42,7 @@ export interface OwnerStore<Tx> extends Pick<Store<Tx>, 'operations' | 'outbox'>
     | 'complete'
     | 'release'
     // The published types lack these.
-    | Extract<keyof JobStore<Tx>, 'left' | 'refused' | 'endDoubt' | 'families'>
+    | Extract<keyof JobStore<Tx>, 'left' | 'refused' | 'endDoubt' | 'families' | 'controls'>
     | 'history'
     | 'databaseName'
   >
@@ -80,6 +73,7 @@ function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): O
     left: jobs.left,
     refused: jobs.refused,
     families: jobs.families,
+    controls: jobs.controls,
     change: (query, decide, tx) => jobs.change(query, decide, tx),
     effect: (reference) => jobs.effect(reference),
     endDoubt: async (lease, slept) => (await jobs.endDoubt?.(lease, slept)) ?? 'kept',

@@ -5,8 +5,8 @@
  */
 
 import type { Changing } from '../../../contracts/store/job/job-changes.ts'
-import { REJECTION_STEP } from '../../../contracts/store/job/job-store.ts'
 import type { JobQuery, JobView } from '../../../contracts/store/job/job-view.ts'
+import { REJECTION_STEP } from '../../../contracts/store/job/step-formats.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { BELOW_MARK, FINAL_MARK, PASSED_MARK } from '../../stored/marks.ts'
 

@@ -57,8 +57,11 @@ export async function rejectIfExhausted<Tx>(
   await recordFailure(attempt, release, cause)
   // The compensation gets attempts of its own.
   held.notes.advanced()
-  if (await isSettled(run)) return await compensate(rejecting, exhaustedEnding(), { cause: 'exhausted', late: [] })
+  const grounds = { cause: 'exhausted', late: [] } as const
+  const ending = (await isSettled(run)) ? await compensate(rejecting, exhaustedEnding(), grounds) : undefined
+  // After a compensation, the mark only tells operators why the job was rejected.
   await writeStep(run.port, markRow(EXHAUSTED_MARK))
+  if (ending !== undefined) return ending
   const dueInMs = cause instanceof Suspended ? (cause.dueInMs ?? 0) : 0
   throw new EndingPostponed('it has used up its attempts, and is rejected next', dueInMs)
 }

@@ -5,7 +5,8 @@
  */
 
 import type { LeftCause, UnaccountedEffect } from '../../../contracts/store/effect/unaccounted-calls.ts'
-import { type NewStep, REJECTION_POSITION } from '../../../contracts/store/job/job-store.ts'
+import type { NewStep } from '../../../contracts/store/job/job-store.ts'
+import { REJECTION_POSITION } from '../../../contracts/store/job/step-formats.ts'
 import type { StepRow } from '../../stored/step-rows.ts'
 import { isEndOfWait } from '../../stored/wait-names.ts'
 

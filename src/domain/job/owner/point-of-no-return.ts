@@ -6,9 +6,14 @@
  * @module
  */
 
-import { REJECTION_STEP } from '../../../contracts/store/job/job-store.ts'
+import { REJECTION_STEP } from '../../../contracts/store/job/step-formats.ts'
 import { OnceError } from '../../../shared/errors.ts'
-import { AFTER_FINAL_CHILD, AFTER_FINAL_STEP } from '../../../shared/final-step-reasons.ts'
+import {
+  AFTER_FINAL_CHILD,
+  AFTER_FINAL_STEP,
+  AFTER_LOST_COMMITS,
+  isLostCommitsReason,
+} from '../../../shared/final-step-reasons.ts'
 import { cancelJob, voidCancel } from '../../act/cancel.ts'
 import { EffectRefused } from '../../effect/refused-error.ts'
 import { readStep, untilAnswered } from '../../effect/step-writes.ts'
@@ -17,7 +22,7 @@ import { BELOW_MARK, FINAL_MARK, hasMark, PASSED_MARK } from '../../stored/marks
 import type { OwnerStore } from '../encryption/owner-engine.ts'
 import { jobWithMarks, unlessBusy } from '../family/marks-of-job.ts'
 import { outcomeOfCancelledJob } from '../step/cancelled-outcome.ts'
-import { hasPassedFinalStep } from '../step/final-step.ts'
+import { controlOfFinalSteps, hasPassedFinalStep } from '../step/final-step.ts'
 import type { OpRun } from '../step/op-run.ts'
 import { EndingPostponed } from './ending-postponed.ts'
 import { releaseAfterRefusal } from './provider-refusal.ts'
@@ -47,7 +52,22 @@ export async function refuseReturn<Tx>(run: OpRun<Tx>, rejection: 'own' | 'outsi
   // During the deploy that adds `final`, a worker with the former code would take that step for an ordinary one.
   if (rejection !== 'stored' && run.history.hasStoredSteps && notes.hasMark(FINAL_MARK) && !notes.knowsFinalStep)
     throw new OnceError('STEP_CHANGED', 'a final step has begun, but the code ended without one')
+  if (rejection !== 'stored' && port.held.lostWindow !== undefined) await refuseAfterLostCommits(run)
   if (notes.hasMark(BELOW_MARK)) await refuseAfterChildren(run)
+}
+
+/**
+ * The lost run may have gone further than this one, for example with an approval that is lost too. A replay cannot see a final step
+ * beyond its end, so the kind's earlier jobs tell whether there is one. A redrive is a person's word that it was not taken.
+ */
+async function refuseAfterLostCommits<Tx>({ engine, port, settings }: OpRun<Tx>): Promise<void> {
+  const { jobs } = engine.store
+  const isOfFinalKind = () => jobs.controls.hasFinalSteps(controlOfFinalSteps(settings.kind))
+  if (!port.held.notes.knowsFinalStep && !(await untilAnswered(port, isOfFinalKind))) return
+  const history = await untilAnswered(port, () => jobs.history(port.operationId))
+  const parkedAt = history.findIndex(({ detail }) => isLostCommitsReason(detail))
+  if (parkedAt < 0 || !history.slice(parkedAt).some(({ event }) => event === 'redriven'))
+    throw new EndingPostponed(AFTER_LOST_COMMITS, null)
 }
 
 /** A child may have begun its final step after this attempt read its marks. None can after the rejection is stored. */

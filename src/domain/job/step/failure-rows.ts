@@ -11,12 +11,8 @@
  */
 
 import type { JobEvent } from '../../../contracts/store/job/job-event.ts'
-import {
-  FAILURE_VERSION,
-  type NewStep,
-  type StepRecord,
-  type StepType,
-} from '../../../contracts/store/job/job-store.ts'
+import type { NewStep, StepRecord, StepType } from '../../../contracts/store/job/job-store.ts'
+import { FAILURE_VERSION } from '../../../contracts/store/job/step-formats.ts'
 import { showsMoney } from '../../payment/facts.ts'
 
 const ROW_NAME = /^(.+)#(\d+):(transaction|memo|forgotten)$/

@@ -12,12 +12,14 @@ import type { Decision } from '../../../contracts/store/job/job-changes.ts'
 import type { View } from '../../../contracts/store/job/job-view.ts'
 import { cancelJob } from '../../act/cancel.ts'
 import { hasOutcome, isSurelyRejecting, liveJob } from '../../act/job-facts.ts'
+import { controlName } from '../../claim/limits.ts'
 import { type EffectPort, untilAnswered, writeStep } from '../../effect/step-writes.ts'
 import type { HeldLease } from '../../lease/lease.ts'
 import { isLivingParent } from '../../stored/causes.ts'
 import { BELOW_MARK, FINAL_MARK, hasMark, markRow, PASSED_MARK } from '../../stored/marks.ts'
 import type { OwnerEngine } from '../encryption/owner-engine.ts'
 import { queryOfMarks, unlessBusy } from '../family/marks-of-job.ts'
+import type { LeaseSettings } from '../options.ts'
 import type { StepAdmission } from './admission.ts'
 import { outcomeOfCancelledJob } from './cancelled-outcome.ts'
 
@@ -25,6 +27,7 @@ import { outcomeOfCancelledJob } from './cancelled-outcome.ts'
 interface Run<Tx> {
   readonly engine: OwnerEngine<Tx>
   readonly port: EffectPort
+  readonly settings: LeaseSettings
   readonly admission: StepAdmission
   readonly history: { readonly isOfCompensation: boolean }
   readonly family: Family | undefined
@@ -32,6 +35,11 @@ interface Run<Tx> {
 
 export function hasPassedFinalStep({ notes }: HeldLease): boolean {
   return notes.hasMark(PASSED_MARK)
+}
+
+/** Routes and `once.run` have no kind, so they share a control. No defined kind has a colon. */
+export function controlOfFinalSteps(kind: string | null | undefined): string {
+  return typeof kind === 'string' ? controlName(kind) : 'requests:'
 }
 
 /** @returns whether the step is final. Call it before the step starts, because a replay may end there. */
@@ -47,6 +55,7 @@ export async function beginFinalStep<Tx>(run: Run<Tx>, isHalted: boolean): Promi
   if (hasPassedFinalStep(port.held)) return
   await storeMark(run, FINAL_MARK)
   try {
+    await untilAnswered(port, () => engine.store.jobs.controls.noteFinalSteps(controlOfFinalSteps(run.settings.kind)))
     if (!(await untilAnswered(port, () => markAncestors(run))) && !isHalted)
       await cancelChild(engine, port.held, port.retentionMs)
   } catch (error) {
@@ -83,21 +92,23 @@ async function markAncestors<Tx>({ engine, family }: Run<Tx>): Promise<boolean> 
   for (let below = family; below?.parentStartMs !== undefined && !seen.has(below.parent ?? '');) {
     const [parent] = await jobs.families.members([below.parent ?? ''])
     if (parent === undefined || !isLivingParent(parent, below)) break
-    const answer = unlessBusy(await jobs.change(queryOfMarks(parent.id), decideMark))
-    if (answer !== 'marked') return answer === 'last'
+    const { found, kind } = unlessBusy(await jobs.change(queryOfMarks(parent.id), decideMark))
+    if (kind !== undefined) await jobs.controls.noteFinalSteps(controlOfFinalSteps(kind))
+    if (found !== 'marked') return found === 'last'
     seen.add(parent.id)
     below = parent.family
   }
   return true
 }
 
-function decideMark(view: View): Decision<'marked' | 'last' | 'rejecting'> {
+/** `kind` is set if the job has got its mark now. */
+function decideMark(view: View): Decision<{ found: 'marked' | 'last' | 'rejecting'; kind?: string | null }> {
   const job = liveJob(view)
-  if (job === undefined || hasOutcome(job) || hasMark(job.steps, PASSED_MARK)) return { answer: 'last' }
-  if (isSurelyRejecting(job)) return { answer: 'rejecting' }
+  if (job === undefined || hasOutcome(job) || hasMark(job.steps, PASSED_MARK)) return { answer: { found: 'last' } }
+  if (isSurelyRejecting(job)) return { answer: { found: 'rejecting' } }
   // Its own final step has marked the jobs above it, and may void their cancel for its children too.
-  const answer = hasMark(job.steps, FINAL_MARK) ? 'last' : 'marked'
-  if (hasMark(job.steps, BELOW_MARK)) return { answer }
+  const found = hasMark(job.steps, FINAL_MARK) ? 'last' : 'marked'
+  if (hasMark(job.steps, BELOW_MARK)) return { answer: { found } }
   const { name, resultVersion } = markRow(BELOW_MARK)
-  return { answer, jobs: [{ id: job.id, writes: [{ do: 'addMark', name, resultVersion }] }] }
+  return { answer: { found, kind: job.kind }, jobs: [{ id: job.id, writes: [{ do: 'addMark', name, resultVersion }] }] }
 }

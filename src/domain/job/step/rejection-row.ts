@@ -7,13 +7,8 @@
  * @module
  */
 
-import {
-  type NewStep,
-  REJECTION_POSITION,
-  REJECTION_STEP,
-  REJECTION_VERSION,
-  type StepRecord,
-} from '../../../contracts/store/job/job-store.ts'
+import type { NewStep, StepRecord } from '../../../contracts/store/job/job-store.ts'
+import { REJECTION_POSITION, REJECTION_STEP, REJECTION_VERSION } from '../../../contracts/store/job/step-formats.ts'
 import { stored } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import type { IrreversibleOutcome } from '../../operation/irreversible-outcome.ts'

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { ENCRYPTED } from '../../../contracts/store/job/job-store.ts'
 import { SIGNAL_VERSION, type StoredEnd } from '../../../contracts/store/job/signal.ts'
+import { ENCRYPTED } from '../../../contracts/store/job/step-formats.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { type Signal } from '../../act/signal.ts'
 import { encodeOutcome } from '../../operation/outcome.ts'

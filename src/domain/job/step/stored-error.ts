@@ -6,6 +6,7 @@
  */
 
 import { OnceError } from '../../../shared/errors.ts'
+import { isError } from '../../../shared/unknown-values.ts'
 import { type ErrorClasses, restoreClasses, type StoredClass, storedClassesOf } from './error-classes.ts'
 
 /** Largest text, UTF-8 bytes. Shallow fields are copied first, so the deep ones are those that do not fit. */
@@ -39,7 +40,7 @@ interface Member {
 export function encodeThrown(thrown: unknown, known?: ErrorClasses): string {
   const classes = storedClassesOf(thrown, known)
   const root: Fields = classes.length === 0 ? {} : { classes }
-  const waiting: Member[] = [{ into: root, name: thrown instanceof Error ? 'error' : 'value', parents: [] }]
+  const waiting: Member[] = [{ into: root, name: isError(thrown) ? 'error' : 'value', parents: [] }]
   let bytesLeft = THROWN_BYTES_MAX - FRAME_BYTES - Buffer.byteLength(JSON.stringify(root))
   for (const { into, name, parents } of waiting) {
     try {
@@ -104,7 +105,7 @@ function emptyCopy(value: unknown, parents: readonly object[]): unknown {
   if (Array.isArray(value)) return []
   const prototype: unknown = Object.getPrototypeOf(value)
   const isPlain = prototype === Object.prototype || prototype === null
-  return isPlain || value instanceof Error || parents.length === 0 ? {} : undefined
+  return isPlain || isError(value) || parents.length === 0 ? {} : undefined
 }
 
 function namesOf(value: object): readonly string[] {

@@ -127,9 +127,9 @@ export class PollLoop {
     return taken
   }
 
-  #modeAfter({ looksAgain, isQuiet, nextDueInMs }: Taken): Mode {
+  #modeAfter({ pollsAgain, isQuiet, nextDueInMs }: Taken): Mode {
     const intervalMs = this.#interval.next()
-    if (looksAgain || this.#parts.polls.mustRepeat) return CLAIMING
+    if (pollsAgain || this.#parts.polls.mustRepeat) return CLAIMING
     const untilDueMs = nextDueInMs === null ? intervalMs : this.#interval.untilDue(nextDueInMs)
     if (isQuiet && this.#parts.slots.claimable.length > 0 && this.#interval.isLongest(nextDueInMs)) return IDLE
     return { name: 'sleeping', forMs: Math.min(intervalMs, untilDueMs) }

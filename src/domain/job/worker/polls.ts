@@ -38,7 +38,7 @@ export class Polls {
     this.#lastOutdated = this.#last
   }
 
-  /** The last poll has missed its announced job, and the job for which that one may have waited has ended meanwhile. */
+  /** The announced job may have waited for a running one. That one ended during the last poll, so a new poll may find the job. */
   get mustRepeat(): boolean {
     return this.#lastMiss === this.#last && this.#lastOutdated === this.#last
   }

@@ -5,7 +5,8 @@
  */
 
 import assert from 'node:assert/strict'
-import { type EffectIntent, type Lease, LOOKS_PROVEN } from '../../../../src/contracts/store/job/job-store.ts'
+import type { EffectIntent, Lease } from '../../../../src/contracts/store/job/job-store.ts'
+import { LOOKS_PROVEN } from '../../../../src/contracts/store/job/step-formats.ts'
 import { resolveCall } from '../../../../src/domain/act/proof.ts'
 import { type EffectCall } from '../../../../src/domain/act/proof-verdict.ts'
 import { DAY_MS } from '../../../../src/shared/time-units.ts'

@@ -6,7 +6,8 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import { type NewJob, REJECTION_STEP, REJECTION_VERSION } from '../../../../src/contracts/store/job/job-store.ts'
+import type { NewJob } from '../../../../src/contracts/store/job/job-store.ts'
+import { REJECTION_STEP, REJECTION_VERSION } from '../../../../src/contracts/store/job/step-formats.ts'
 import { type Cancel, type CancelAnswer, cancelJob } from '../../../../src/domain/act/cancel.ts'
 import { endJob } from '../../../../src/domain/act/end.ts'
 import { resolveEffect } from '../../../../src/domain/act/proof.ts'

@@ -5,7 +5,8 @@
  */
 
 import assert from 'node:assert/strict'
-import { type EffectChange, LOOKS_REFUTED } from '../../../../src/contracts/store/job/job-store.ts'
+import type { EffectChange } from '../../../../src/contracts/store/job/job-store.ts'
+import { LOOKS_REFUTED } from '../../../../src/contracts/store/job/step-formats.ts'
 import { resolveEffect } from '../../../../src/domain/act/proof.ts'
 import { HOUR_MS } from '../../../../src/shared/time-units.ts'
 import type { StoreCase } from '../../../../tools/conformance/store/suite.ts'

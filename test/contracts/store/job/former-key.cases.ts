@@ -6,7 +6,8 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import { type EffectChange, type Lease, LOOKS_PROVEN } from '../../../../src/contracts/store/job/job-store.ts'
+import type { EffectChange, Lease } from '../../../../src/contracts/store/job/job-store.ts'
+import { LOOKS_PROVEN } from '../../../../src/contracts/store/job/step-formats.ts'
 import { accountForCall } from '../../../../src/domain/act/account.ts'
 import { resolveEffect } from '../../../../src/domain/act/proof.ts'
 import { resolveJob } from '../../../../src/domain/act/resolve.ts'

@@ -6,7 +6,8 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import { type JobRecord, type Lease, LOOKS_PROVEN, NO_RESULT } from '../../../../src/contracts/store/job/job-store.ts'
+import type { JobRecord, Lease } from '../../../../src/contracts/store/job/job-store.ts'
+import { LOOKS_PROVEN, NO_RESULT } from '../../../../src/contracts/store/job/step-formats.ts'
 import { resolveEffect } from '../../../../src/domain/act/proof.ts'
 import { redriveJob } from '../../../../src/domain/act/redrive.ts'
 import { resolveJob } from '../../../../src/domain/act/resolve.ts'

@@ -26,8 +26,9 @@ import type { OperationResolving } from '../../../../src/domain/act/resolve.ts'
 import { fingerprint } from '../../../../src/fingerprint/fingerprint.ts'
 import { DAY_MS } from '../../../../src/shared/time-units.ts'
 import type { OpenStore, StoreHarness } from '../../../../tools/conformance/store/harness.ts'
+import { LEASE_MS } from '../../../../tools/conformance/store/transaction-kinds.ts'
 
-export const LEASE_MS = 30_000
+export { LEASE_MS }
 export const CLAIMS_MAX = 3
 export const ACT = { actor: 'ops@example.com', reason: 'looked it up at the provider' }
 /** Gives an operation its outcome whatever its calls are, and without an undo. */

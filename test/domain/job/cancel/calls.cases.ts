@@ -1,6 +1,6 @@
 /** The calls of a job that is cancelled, or whose code has changed. The cases hold on every store. */
 import { expect, test, vi } from 'vitest'
-import { LOOKS_PROVEN } from '../../../../src/contracts/store/job/job-store.ts'
+import { LOOKS_PROVEN } from '../../../../src/contracts/store/job/step-formats.ts'
 import { found, notApplied } from '../../../../src/index.ts'
 import { CANCELLED, type Shop } from './cancel.cases.ts'
 

@@ -48,7 +48,9 @@ export function exhaustedCases(open: () => Shop): void {
     expect(shown?.history.map(({ event }) => event)).toContain('failed')
     const stored = [shown, await shop.steps(), shop.warnings.map(({ message }) => message)]
     expect(JSON.stringify(stored, (_, value) => (typeof value === 'bigint' ? 0 : value))).not.toContain(DOWN.message)
-    expect((await shop.steps()).map(({ name }) => name)).toEqual(['charge', '#rejected', 'refund'])
+    expect((await shop.steps()).map(({ name }) => name)).toEqual(['#exhausted', 'charge', '#rejected', 'refund'])
+    const { entries } = await shop.once.admin.timeline({ id: shown?.id ?? '' })
+    expect(entries.map(({ text }) => text)).toContainEqual(expect.stringContaining('its outcome is EXHAUSTED'))
   })
 
   test('money that nothing returns is listed, and another call is not', async () => {

@@ -65,36 +65,59 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   bulkCases(open)
 })
 
+/** One kind in two processes. The code on the last release has no `final`. */
+async function deploying(options: object = {}) {
+  const database = await databaseForOlderReleases()
+  const pool = new pg.Pool({ connectionString: database.url })
+  onTestFinished(() => pool.end().then(() => database.drop()))
+  const release = await codeOf(PREVIOUS)
+  const old = { once: release.createOnce({ store: release.postgres(pool), quiet: true }) as Shop['once'] }
+  const shop = shopOn(postgres(pool))
+  const nap = (op: LiveOp<unknown>) => op.sleep('nap', 60_000)
+  const kind = shop.define(withdrawal(shop, nap), options)
+  const oldKind = old.once.define(kind.name, {
+    async handler(op: LiveOp<unknown>) {
+      await op.transaction('hold', () => shop.apply('hold'), { undo: () => shop.apply('release') })
+      const facts = { amount: 400, currency: 'EUR', direction: 'out' } as const
+      await op.effect('payout', {
+        request: null,
+        facts,
+        delivery: 'keyed',
+        call: sendingKey(() => shop.apply('payout')),
+      })
+      await nap(op)
+    },
+  })
+  await kind.start(shop.job)
+  return { shop, kind, oldKind, workOnOld: () => workOn(old, oldKind) }
+}
+
 test.for(['new', 'old'])(
   'after a payout by the %s code, the new code voids a cancel by the last release',
   async (payer) => {
-    const database = await databaseForOlderReleases()
-    const pool = new pg.Pool({ connectionString: database.url })
-    onTestFinished(() => pool.end().then(() => database.drop()))
-    const release = await codeOf(PREVIOUS)
-    const old = { once: release.createOnce({ store: release.postgres(pool), quiet: true }) as Shop['once'] }
-    const shop = shopOn(postgres(pool))
-    const nap = (op: LiveOp<unknown>) => op.sleep('nap', 60_000)
-    const kind = shop.define(withdrawal(shop, nap))
-    const oldKind = old.once.define(kind.name, {
-      async handler(op: LiveOp<unknown>) {
-        await op.transaction('hold', () => shop.apply('hold'), { undo: () => shop.apply('release') })
-        const facts = { amount: 400, currency: 'EUR', direction: 'out' } as const
-        await op.effect('payout', {
-          request: null,
-          facts,
-          delivery: 'keyed',
-          call: sendingKey(() => shop.apply('payout')),
-        })
-        await nap(op)
-      },
-    })
-    await kind.start(shop.job)
-    await (payer === 'new' ? workOn(shop, kind) : workOn(old, oldKind))
+    const { shop, kind, oldKind, workOnOld } = await deploying()
+    await (payer === 'new' ? workOn(shop, kind) : workOnOld())
     expect(await oldKind.cancel(shop.name)).toBe('cancelling')
     // Its worker must leave the job alone.
-    if (payer === 'new') await workOn(old, oldKind)
+    if (payer === 'new') await workOnOld()
     await later(shop)
     expect([shop.done, await kind.outcomes([shop.name])]).toMatchObject([BOOKED, [{ state: 'succeeded' }]])
   },
 )
+
+test('if the old code both pays out and compensates, the payout is listed for a person', async () => {
+  const { shop, kind, workOnOld } = await deploying()
+  await workOnOld()
+  await kind.cancel(shop.name)
+  await workOnOld()
+  expect(shop.done).toEqual(['hold', 'payout', 'release'])
+  expect(await shop.once.admin.unaccounted()).toMatchObject([{ effect: 'payout', applied: true, cause: 'cancelled' }])
+})
+
+test('the old code takes no job of a raised version', async () => {
+  const { shop, kind, workOnOld } = await deploying({ version: 2 })
+  await workOnOld()
+  expect(shop.done).toEqual([])
+  await workOn(shop, kind)
+  expect([await kind.cancel(shop.name), shop.done]).toEqual(['decided', ['hold', 'payout']])
+})

@@ -1,3 +1,4 @@
+import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
 import { decodeThrown, encodeThrown, THROWN_BYTES_MAX } from '../../../../src/domain/job/step/stored-error.ts'
 
@@ -13,6 +14,11 @@ test('a stored error keeps its plain fields and those of its causes, and loses i
   expect(error).toMatchObject({ name: 'Taken', message: 'no seat', cause: { code: '23505' }, meta: { target: ['id'] } })
   expect(error).not.toBeInstanceOf(Taken)
   expect(error).not.toHaveProperty('at')
+})
+
+test('an error of another realm, as under Jest, keeps its cause', () => {
+  const made = "new TypeError('fetch failed', { cause: Object.assign(new Error('reset'), { code: 'ECONNRESET' }) })"
+  expect(again(runInNewContext(made))).toMatchObject({ name: 'TypeError', cause: { code: 'ECONNRESET' } })
 })
 
 test.each([['text'], [7], [null], [undefined], [{ code: 'SOLD_OUT' }]])('a thrown %j comes back as it was', (value) => {

@@ -149,6 +149,7 @@ test('the command and a gauge show the schedules of a kind that no process runs,
   const { out } = await cli('schedules', '--kind', 'report')
   expect(out).toContain(`${cron} UTC`)
   const id = String(/^[\da-f-]{36}/m.exec(out))
+  expect(await cli('show', id)).toEqual({ code: 0, out })
   expect(await cli('unschedule', ...BY)).toMatchObject({ code: 2 })
   expect(await cli('unschedule', id, ...BY)).toEqual({ code: 0, out: 'removed 1' })
   expect(await once.admin.audit({ subject: id })).toMatchObject([{ act: 'schedule.remove', actor: 'ann' }])

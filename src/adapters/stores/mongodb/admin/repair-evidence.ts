@@ -5,7 +5,7 @@
  */
 
 import type { EvidenceStore, FoundResults } from '../../../../contracts/store/admin/repair-evidence.ts'
-import { ENCRYPTED } from '../../../../contracts/store/job/job-store.ts'
+import { ENCRYPTED } from '../../../../contracts/store/job/step-formats.ts'
 import { runIdsOf } from '../../../../domain/stored/runs-per-key.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import { literal } from '../connection/expressions.ts'

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { LOOKS_PROVEN } from '../../../../contracts/store/job/job-store.ts'
 import type { DoubtScan, Scanned } from '../../../../contracts/store/job/overdue.ts'
+import { LOOKS_PROVEN } from '../../../../contracts/store/job/step-formats.ts'
 import { HEAD_START_MAX_MS } from '../../../../domain/claim/head-starts.ts'
 import { literal } from '../connection/expressions.ts'
 import type { JobRecords } from './document-access.ts'

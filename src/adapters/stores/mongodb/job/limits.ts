@@ -84,6 +84,18 @@ export class MongoLimits implements KindControls {
     )
   }
 
+  async noteFinalSteps(name: string): Promise<void> {
+    const database = this.#database
+    const update = { $set: { hasFinalSteps: true }, $setOnInsert: { format: CONTROL_FORMAT, part: 'kind', name } }
+    await database.run('noting a final step', () =>
+      database.collection(CONTROLS).updateOne({ _id: controlId('kind', name) }, update, { upsert: true }),
+    )
+  }
+
+  async hasFinalSteps(name: string): Promise<boolean> {
+    return (await this.#read({ _id: controlId('kind', name), hasFinalSteps: true })).length > 0
+  }
+
   async held(limit: number): Promise<readonly HeldJobs[]> {
     const full: HeldJobs[] = []
     for (const control of await this.#read({ perScope: { $gt: 0 } }))

@@ -7,7 +7,8 @@
  * @module
  */
 
-import { ENCRYPTED, NO_RESULT, SMALL_STEP_BYTES, STEPS_BYTES_MAX } from '../../../../contracts/store/job/job-store.ts'
+import { SMALL_STEP_BYTES, STEPS_BYTES_MAX } from '../../../../contracts/store/job/job-store.ts'
+import { ENCRYPTED, NO_RESULT } from '../../../../contracts/store/job/step-formats.ts'
 import { OUTCOME_VERSION } from '../../../../domain/operation/outcome.ts'
 import type { ReadStep, StepsRequest } from '../../../../domain/stored/step-reads.ts'
 import { stepRecordOf } from '../../../../domain/stored/step-rows.ts'

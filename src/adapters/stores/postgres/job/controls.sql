@@ -29,6 +29,13 @@ where part = 'scope' and name = any(array(
 -- name: job.postpone
 update :schema.control set next_at = next_at + :byMs::float8 * interval '1 millisecond' where part = 'kind' and name = :name::text;
 
+-- name: job.note_final_steps
+insert into :schema.control (part, name) values ('final', :name::text) on conflict do nothing;
+
+-- name: job.has_final_steps
+-- prepared: no
+select from :schema.control where part = 'final' and name = :name::text;
+
 -- name: job.held_back
 -- prepared: no
 (

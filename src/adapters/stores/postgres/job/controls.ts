@@ -42,6 +42,12 @@ export function kindControls<C extends PgClient>(runner: StatementRunner<C>, sch
     async postpone(name, byMs) {
       await runner.ask(sql.postpone({ name, byMs }), 'counting the cost of a job')
     },
+    async noteFinalSteps(name) {
+      await runner.ask(sql.noteFinalSteps({ name }), 'noting a final step')
+    },
+    async hasFinalSteps(name) {
+      return (await runner.ask(sql.hasFinalSteps({ name }), 'reading the control of a kind')).rows.length > 0
+    },
     async held(limit) {
       return (await runner.ask(sql.heldBack({ limit }), 'reading the limits of kinds')).rows.map(toHeld)
     },

@@ -208,6 +208,8 @@ const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
   ['holdBack', sql.holdBack({ name: 'k1', forMs: 1, id: lease.id, call: 'c', scope: '[]' })],
   ['heldBack', sql.heldBack({ limit: 20 })],
   ['postpone', sql.postpone({ name: 'k1', byMs: 1 })],
+  ['noteFinalSteps', sql.noteFinalSteps({ name: 'k1' })],
+  ['hasFinalSteps', sql.hasFinalSteps({ name: 'k1' })],
   ['limited', sql.limited()],
   ['storeStep', sql.storeStep(step)],
   ['removeExpired', sql.removeExpired(lease)],

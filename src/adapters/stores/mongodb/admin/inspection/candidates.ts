@@ -6,7 +6,7 @@
  */
 
 import { CALL_FAILS_MS, LEASE_SIGHT_MS } from '../../../../../contracts/store/admin/inspector.ts'
-import { LOOKS_PROVEN } from '../../../../../contracts/store/job/job-store.ts'
+import { LOOKS_PROVEN } from '../../../../../contracts/store/job/step-formats.ts'
 import type { Document } from '../../driver-types.ts'
 import { HAS_DUE_TIME, HAS_FAILED, JOBS, STEPS } from '../../job/documents.ts'
 import { kindsWithDueTime } from './backlogs.ts'

@@ -5,7 +5,7 @@
  */
 
 import { CALL_FAILS_MS } from '../../../../../contracts/store/admin/inspector.ts'
-import { LOOKS_PROVEN } from '../../../../../contracts/store/job/job-store.ts'
+import { LOOKS_PROVEN } from '../../../../../contracts/store/job/step-formats.ts'
 import { controlName } from '../../../../../domain/claim/limits.ts'
 import { keyInPayload } from '../../../../../domain/job/naming/key-in-payload.ts'
 import type { Document } from '../../driver-types.ts'
