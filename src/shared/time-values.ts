@@ -32,6 +32,8 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   nanoseconds: 1e-6,
 }
 
+const VARYING: readonly string[] = ['years', 'months']
+
 /**
  * Whole milliseconds for a duration. Any other value is returned for the caller's own check.
  *
@@ -44,11 +46,13 @@ export function millisecondsOf<Other>(
   if (typeof given !== 'object' || given === null) return given as never
   const members = given as Readonly<Record<string, unknown>>
   const units = Object.entries(UNIT_MS).filter(([unit]) => members[unit] !== undefined)
-  const hasOther = Object.keys(members).some((name) => !Object.hasOwn(UNIT_MS, name) && members[name] !== undefined)
-  const varies = Boolean(members['years']) || Boolean(members['months'])
-  if (units.length === 0 || hasOther || varies || units.some(([unit]) => !Number.isFinite(members[unit]))) {
+  // A `Temporal.Duration` has its months and years on its prototype, and date-fns gives zeros for them.
+  const isSet = (name: string) => members[name] !== undefined && !(members[name] === 0 && VARYING.includes(name))
+  const other = [...VARYING, ...Object.keys(members)].find((name) => !Object.hasOwn(UNIT_MS, name) && isSet(name))
+  if (units.length === 0 || other !== undefined || units.some(([unit]) => !Number.isFinite(members[unit]))) {
     const rule = 'a duration has numbers of weeks, days, hours, minutes, seconds or milliseconds, as in { days: 30 }'
-    throw inOwnWords(new TypeError(`${where}: ${rule}`))
+    const why = VARYING.includes(other ?? '') ? `, but no ${other}, whose length varies` : ''
+    throw inOwnWords(new TypeError(`${where}: ${rule}${why}`))
   }
   return Math.round(units.reduce((sum, [unit, ms]) => sum + Number(members[unit]) * ms, 0))
 }

@@ -55,3 +55,17 @@ test('the fake provider stops at the end of its block', async () => {
   }
   await expect(fetch(provider.url)).rejects.toThrow('fetch failed')
 })
+
+test('a consumer whose start still waits for its broker ends quietly with its block', async () => {
+  const broker = memoryBroker()
+  broker.queue('orders', { topics: ['order'] })
+  broker.outage()
+  let starting: Promise<void>
+  {
+    await using once = createOnce({ store: memory(), quiet: true })
+    const consumer = once.consumer({ name: 'orders', source: broker.source('orders'), handle() {} })
+    starting = consumer.start()
+    await expect.poll(() => consumer.health().state).toBe('starting')
+  }
+  await expect(starting).resolves.toBeUndefined()
+})

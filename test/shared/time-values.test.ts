@@ -25,6 +25,11 @@ test('a duration is the sum of its units, also as a Temporal.Duration', () => {
   ])
 })
 
+test('months are refused by name, but zero months are no fault', () => {
+  expect(() => millisecondsOf('delayMs', { months: 1, days: 1 })).toThrow('but no months, whose length varies')
+  expect(millisecondsOf('delayMs', { years: 0, months: 0, days: 1 })).toBe(DAY_MS)
+})
+
 test.for<object>([
   {},
   { day: 1 },
@@ -133,7 +138,7 @@ test('a backoff and a pause take durations', async () => {
   expect((await once.admin.show(JOB))?.unfinished?.dueInMs).toBeGreaterThan(23 * HOUR_MS)
   await once.admin.pause({ kind: 'trial' }, { actor: 'ann', reason: 'a test', forMs: { days: 2 } })
   store.database.advance(47 * HOUR_MS)
-  expect(await once.admin.pauses()).toHaveLength(1)
+  expect((await once.admin.overview()).pauses).toHaveLength(1)
   store.database.advance(2 * HOUR_MS)
-  expect(await once.admin.pauses()).toEqual([])
+  expect((await once.admin.overview()).pauses).toBeUndefined()
 })

@@ -9,6 +9,7 @@ import { LEFT_OUT, MAY_HAVE_PAID, NOT_RERUN, OWN_KEY_STAYS, SKIPPED } from '../r
 import {
   AFTER_COMPENSATION,
   CANCEL_IS_FINAL,
+  CANNOT_BE_CANCELLED,
   CHANGE_ACCEPTED,
   callsAfterCancel,
   MESSAGE_REFUSED,
@@ -39,7 +40,7 @@ const REFUSALS: Readonly<Record<string, string>> = {
   ...MESSAGE_REFUSED,
   ...NOT_RERUN,
   needsRetry: 'It is a request or once.run, which only a retry of its caller or `finish` continues.',
-  final: 'It has passed a final step, so no cancel can end it.',
+  final: CANNOT_BE_CANCELLED,
   changed: 'Another process has taken or changed it meanwhile.',
   held: 'A consumer or relay holds it, or has taken it meanwhile. Run this again; if it is still held, stop that process first.',
 }

@@ -9,6 +9,7 @@ import type { CancelAnswer } from '../../domain/act/cancel.ts'
 import { cancelAlone } from '../../domain/job/cancel/cancel.ts'
 import { cancelledEnding, hasCaller } from '../../domain/job/cancel/outcome.ts'
 import { knownKeyRings } from '../../domain/job/encryption/known-key-rings.ts'
+import { idsOfLatestRuns } from '../../domain/job/family/newest-runs.ts'
 import { callerOf, encryptedPart } from '../../domain/job/finish/caller-data.ts'
 import { storedOutcome } from '../../domain/job/step/cancelled-outcome.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
@@ -52,13 +53,14 @@ export async function cancel<Tx>(
     cancelAlone(engine, { id, withRuns: !('id' in reference), outcome, act, dryRun, withholds }),
   )
   await explain(engine, options, { answer }, async () => {
-    const isUnfinished = answer === 'decided' && (await engine.store.jobs.find(id)) !== undefined
-    if (isUnfinished) return await payoutLines(engine, id)
+    const [runId = id] = 'id' in reference ? [] : await idsOfLatestRuns(engine.store.jobs.families, [id])
+    const isUnfinished = answer === 'decided' && (await engine.store.jobs.find(runId)) !== undefined
+    if (isUnfinished) return await payoutLines(engine, runId)
     if (answer === 'decided' || answer === 'notFound' || answer === 'busy' || answer === 'changed')
       return [CANCEL_ANSWERS[answer]]
     const details = answer === 'cancelled' ? retention.lines : [callsAfterCancel(options.resend)]
     const what = [CANCEL_ANSWERS[answer], ...details].join(' ')
-    if (dryRun) return [NOTHING_CHANGED, what, ...(await payoutLines(engine, id))]
+    if (dryRun) return [NOTHING_CHANGED, what, ...(await payoutLines(engine, runId))]
     // The key may name an earlier run that is finished.
     const isOpen = answer !== 'cancelled' && job !== undefined
     return [what, ...(isOpen ? [await nextLine(engine, id)] : []), CANCEL_IS_FINAL]

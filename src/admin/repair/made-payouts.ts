@@ -7,8 +7,9 @@
 import type { StepRecord } from '../../contracts/store/job/job-store.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { directionIn } from '../../domain/payment/facts.ts'
-import { FINAL_MARK, hasMark, PASSED_MARK } from '../../domain/stored/marks.ts'
+import { BELOW_MARK, FINAL_MARK, hasMark, PASSED_MARK } from '../../domain/stored/marks.ts'
 import { plainText } from '../evidence/duplicate-id-check.ts'
+import { CANNOT_BE_CANCELLED } from './notices.ts'
 
 /** The dry run of a bulk cancel names so many operations, and reads so many at once. */
 const NAMED_MAX = 20
@@ -17,9 +18,13 @@ const NAMED_MAX = 20
 export async function payoutLines<Tx>(engine: Engine<Tx>, id: string): Promise<string[]> {
   const steps = await engine.store.jobs.steps(id, { mayLeaveOut: true, mayBeStale: true })
   const lines = steps.flatMap((step) => lineOf(engine, id, step) ?? [])
-  if (hasMark(steps, PASSED_MARK)) return [...lines, 'It has passed a final step, so no cancel can end it.']
+  if (hasMark(steps, PASSED_MARK)) return [...lines, CANNOT_BE_CANCELLED]
   if (lines.length > 0) lines.push('Check that its compensation does not also give that money back to its owner.')
   if (hasMark(steps, FINAL_MARK)) lines.push('It has begun a final step. If that takes effect, a cancel is void.')
+  if (hasMark(steps, BELOW_MARK))
+    lines.push(
+      'A child has begun a final step. If that takes effect, a cancel parks this operation, and compensates nothing.',
+    )
   return lines
 }
 

@@ -209,3 +209,5 @@ export function howToUndo(act: UndoableAct, subject: string, answer: UndoAnswer)
     slash < 0 ? shellWord(subject) : `${subject.slice(0, slash)} --effect ${shellWord(subject.slice(slash + 1))}`
   return `Undo (for ${HOURS}${until}): ${command(`undo ${verb} ${named}`)}`
 }
+
+export const CANNOT_BE_CANCELLED = 'It has passed a final step, so no cancel can end it.'

@@ -9,6 +9,7 @@ import type { PaidAttempts } from '../../shared/call-reasons.ts'
 
 export class AttemptNotes {
   #hasAdvanced = false
+  #finalSteps: Promise<unknown> | undefined
   #knowsFinalStep = false
   #finalFailure: string | undefined
   #compensatedFailure: string | undefined
@@ -66,6 +67,14 @@ export class AttemptNotes {
   /** The handler has asked for a step with `final`, even if that step could not begin. */
   reachedFinalStep(): void {
     this.#knowsFinalStep = true
+  }
+
+  finalStepRuns(step: Promise<unknown>): void {
+    this.#finalSteps = Promise.allSettled([this.#finalSteps, step])
+  }
+
+  async finalStepsEnded(): Promise<void> {
+    await this.#finalSteps
   }
 
   get knowsFinalStep(): boolean {

@@ -1,7 +1,7 @@
 /**
- * Marks: memos without a result, which record a fact about how an operation may end.
+ * Marks: memos that record a fact about how an operation may end.
  *
- * They hold no data, so they are never encrypted, and acts read them by name. Release 0.7.0 does not know their version, so its
+ * They hold no data of users, so they are never encrypted, and acts read them by name. Release 0.7.0 does not know their version, so its
  * workers give such an operation back before its handler starts.
  *
  * @module
@@ -15,7 +15,7 @@ export const MARK_VERSION = 2_010
 /** The job has used up its attempts, and is rejected as soon as a replay has settled its calls. */
 export const EXHAUSTED_MARK = '#exhausted'
 
-/** A final step has begun. Only a replay of the handler can tell which one, and whether it has taken effect. */
+/** A final step has begun, whose name is the result. Only a replay of the handler can tell whether it has taken effect. */
 export const FINAL_MARK = '#final'
 
 /** A final step is done, so nothing may compensate. */

@@ -370,7 +370,7 @@ export function restoredTests(open: () => Promise<Database>): void {
       await kind.signal('earlier', 'approved', true)
       await eventually('the earlier one is paid', () => drain().then(() => calls.length > 0))
       await restore()
-      if (way === 'lost approval') await database.endWaits()
+      if (way === 'lost approval') await database.age(2 * DAY).then(() => database.endWaits())
       else await Promise.all([kind.cancel('lost'), harmless.cancel('order')])
       await drain()
       expect(await states()).toEqual(expect.arrayContaining(['order rejected', 'withdraw parked']))

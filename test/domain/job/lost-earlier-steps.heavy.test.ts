@@ -88,3 +88,36 @@ test('a fail-over during a final call loses neither the message before it nor th
   await expect.poll(() => kind.status('ann'), { timeout: 60_000 }).toMatchObject({ why: { cause: 'sleep' } })
   expect([await kind.cancel('ann'), seen]).toEqual(['decided', [{ timedOut: false, value: 'approved' }]])
 })
+
+test('a job is parked if another message has taken the place of a lost one that it had read', async () => {
+  const database = await migratedDatabase()
+  const pool = new pg.Pool({ connectionString: database.url })
+  const other = new pg.Pool({ connectionString: database.url })
+  const once = createOnce({ store: postgres(pool), quiet: true })
+  const sender = createOnce({ store: postgres(other), quiet: true })
+  onTestFinished(async () => {
+    await Promise.all([once.close(), sender.close()])
+    await Promise.all([pool.end(), other.end()])
+    await database.drop()
+  })
+  const key = (id: string) => id
+  const kind = once.define('chat', {
+    key,
+    async handler(op) {
+      await op.receive('line', { timeoutMs: { days: 1 } })
+      const call = async () => {
+        await other.query('delete from effectively_once.step')
+        return await sender.define('chat', { key, handler() {} }).send('ann', 'line', 'second', { id: 'm2' })
+      }
+      await op.effect('answer', { request: null, delivery: 'at-most-once', call })
+    },
+  })
+  await kind.add('ann')
+  await kind.send('ann', 'line', 'first')
+  await once.worker({ kinds: [kind], pollMs: 20 }).start()
+
+  const unfinished = async () => (await once.admin.unfinished())[0]
+  await expect
+    .poll(unfinished, { timeout: 60_000 })
+    .toMatchObject({ state: 'parked', reason: expect.stringContaining('lost a message') })
+})

@@ -34,7 +34,7 @@ const PARKING_CODES: readonly ErrorCode[] = [
   'LEASE_LOST',
 ]
 
-/** It says nothing of the error, because followers and parents read an outcome, and `errorDetails` does not govern it. */
+/** The rejection omits the error, because followers and parents can read it regardless of `errorDetails`. */
 export function exhaustedEnding(): Ending {
   return new Ending('rejected', { code: 'EXHAUSTED' })
 }
@@ -57,13 +57,24 @@ export async function rejectIfExhausted<Tx>(
   await recordFailure(attempt, release, cause)
   // The compensation gets attempts of its own.
   held.notes.advanced()
-  const grounds = { cause: 'exhausted', late: [] } as const
-  const ending = (await isSettled(run)) ? await compensate(rejecting, exhaustedEnding(), grounds) : undefined
-  // After a compensation, the mark only tells operators why the job was rejected.
-  await writeStep(run.port, markRow(EXHAUSTED_MARK))
-  if (ending !== undefined) return ending
+  const mark = () => writeStep(run.port, markRow(EXHAUSTED_MARK))
+  if (await isSettled(run)) return await compensateAndMark(rejecting, mark)
+  await mark()
   const dueInMs = cause instanceof Suspended ? (cause.dueInMs ?? 0) : 0
   throw new EndingPostponed('it has used up its attempts, and is rejected next', dueInMs)
+}
+
+async function compensateAndMark<Tx>(rejecting: Rejecting<Tx>, mark: () => Promise<unknown>): Promise<Ending> {
+  try {
+    const ending = await compensate(rejecting, exhaustedEnding(), { cause: 'exhausted', late: [] })
+    // For operators, who may not be able to read the outcome.
+    await mark()
+    return ending
+  } catch (error) {
+    // It has cancelled a child and waits for it, so it must not go forward again. After parking, a redrive may.
+    if (error instanceof EndingPostponed && error.release.dueInMs !== null) await mark()
+    throw error
+  }
 }
 
 /** The handler has failed before the `op.onRejected` that undoes what the starter of the job has done. */

@@ -33,8 +33,8 @@ const CHILD_LOOK_MS = 2_000
 /** Each look at a child takes a connection. */
 const LOOKS_MAX = 4
 
-/** `open`: it has begun a final step, and only its own replay can tell the result. */
-type ChildState = 'clear' | 'open' | 'final'
+/** `open`: it has begun a final step, and only its own replay can tell the result. `early`: it is unfinished, and has begun none. */
+type ChildState = 'clear' | 'early' | 'open' | 'final'
 
 /**
  * @param rejection - `outside`: by a cancel, or by an earlier attempt that has given up. The operation can then still go on.
@@ -49,22 +49,34 @@ export async function refuseReturn<Tx>(run: OpRun<Tx>, rejection: 'own' | 'outsi
     throw new EndingPostponed(refusal?.reason ?? AFTER_FINAL_STEP, null)
   }
   const { notes } = port.held
-  // During the deploy that adds `final`, a worker with the former code would take that step for an ordinary one.
-  if (rejection !== 'stored' && run.history.hasStoredSteps && notes.hasMark(FINAL_MARK) && !notes.knowsFinalStep)
-    throw new OnceError('STEP_CHANGED', 'a final step has begun, but the code ended without one')
-  if (rejection !== 'stored' && port.held.lostWindow !== undefined) await refuseAfterLostCommits(run)
-  if (notes.hasMark(BELOW_MARK)) await refuseAfterChildren(run)
+  if (rejection !== 'stored') {
+    if (notes.hasMark(FINAL_MARK) && !notes.knowsFinalStep) await refuseFormerCode(run)
+    if (port.held.lostWindow !== undefined) await refuseAfterLostCommits(run)
+  }
+  // A fail-over may have lost the mark, while the child has restored its own steps.
+  if (notes.hasMark(BELOW_MARK) || (run.children.length > 0 && (await isOfFinalKind(run))))
+    await refuseAfterChildren(run)
+}
+
+/** During the deploy that adds `final`, a worker with the former code takes that step for an ordinary one. */
+async function refuseFormerCode<Tx>({ port }: OpRun<Tx>): Promise<void> {
+  const name = (await readStep(port, FINAL_MARK))?.result
+  if (typeof name === 'string' && (await readStep(port, JSON.parse(name) as string)) === undefined) return
+  throw new OnceError('STEP_CHANGED', 'a final step has begun, but the code ended without one')
+}
+
+function isOfFinalKind<Tx>({ engine, port, settings }: OpRun<Tx>): Promise<boolean> {
+  return untilAnswered(port, () => engine.store.jobs.controls.hasFinalSteps(controlOfFinalSteps(settings.kind)))
 }
 
 /**
  * The lost run may have gone further than this one, for example with an approval that is lost too. A replay cannot see a final step
  * beyond its end, so the kind's earlier jobs tell whether there is one. A redrive is a person's word that it was not taken.
  */
-async function refuseAfterLostCommits<Tx>({ engine, port, settings }: OpRun<Tx>): Promise<void> {
-  const { jobs } = engine.store
-  const isOfFinalKind = () => jobs.controls.hasFinalSteps(controlOfFinalSteps(settings.kind))
-  if (!port.held.notes.knowsFinalStep && !(await untilAnswered(port, isOfFinalKind))) return
-  const history = await untilAnswered(port, () => jobs.history(port.operationId))
+async function refuseAfterLostCommits<Tx>(run: OpRun<Tx>): Promise<void> {
+  const { engine, port } = run
+  if (!port.held.notes.knowsFinalStep && !(await isOfFinalKind(run))) return
+  const history = await untilAnswered(port, () => engine.store.jobs.history(port.operationId))
   const parkedAt = history.findIndex(({ detail }) => isLostCommitsReason(detail))
   if (parkedAt < 0 || !history.slice(parkedAt).some(({ event }) => event === 'redriven'))
     throw new EndingPostponed(AFTER_LOST_COMMITS, null)
@@ -85,20 +97,21 @@ export async function goingOn<Tx>({ engine, port, claimed }: OpRun<Tx>): Promise
 
 async function refuseAfterChildren<Tx>({ engine, port, children }: OpRun<Tx>): Promise<void> {
   const { jobs } = engine.store
-  const open: string[] = []
+  const found: Record<ChildState, string[]> = { clear: [], early: [], open: [], final: [] }
   for (const started of children) {
     for await (const runs of started.runs()) {
       for (let from = 0; from < runs.length; from += LOOKS_MAX) {
         const ids = runs.slice(from, from + LOOKS_MAX).map((child) => child?.id)
         const states = await untilAnswered(port, () => Promise.all(ids.map((id) => stateOfChild(jobs, id))))
-        if (states.includes('final')) throw new EndingPostponed(AFTER_FINAL_CHILD, null)
-        open.push(...ids.flatMap((id, at) => (id !== undefined && states[at] === 'open' ? id : [])))
+        for (const [at, state] of states.entries()) found[state].push(ids[at] ?? '')
       }
     }
   }
-  if (open.length === 0) return
-  for (const id of open)
+  if (found.open.length + found.final.length === 0) return
+  // No compensation stops the other children while the parent waits or is parked, so they would go on to pay.
+  for (const id of [...found.open, ...found.early])
     await cancelJob(jobs, { id, withRuns: false, outcome: outcomeOfCancelledJob(port.retentionMs) })
+  if (found.final.length > 0) throw new EndingPostponed(AFTER_FINAL_CHILD, null)
   throw new EndingPostponed('it waits for a child that has begun a final step', CHILD_LOOK_MS)
 }
 
@@ -109,8 +122,13 @@ async function stateOfChild<Tx>(jobs: OwnerStore<Tx>['jobs'], id: string | undef
   const { state, steps } = child
   const hasBelow = hasMark(steps, BELOW_MARK)
   const isUndone = state === 'rejected' || (hasMark(steps, REJECTION_STEP) && !hasBelow)
-  if (isUndone || !(hasBelow || hasMark(steps, FINAL_MARK))) return 'clear'
-  if (state !== 'succeeded') return isCancelled(child) && state !== 'processing' ? 'final' : 'open'
+  if (isUndone) return 'clear'
+  if (!hasBelow && !hasMark(steps, FINAL_MARK)) return state === 'succeeded' ? 'clear' : 'early'
+  if (state !== 'succeeded') {
+    // An `unknown` child that is due still asks its provider.
+    const needsPerson = isCancelled(child) && state !== 'processing' && (await jobs.find(child.id))?.dueInMs === null
+    return needsPerson ? 'final' : 'open'
+  }
   // Its handler has gone on after the step had failed, unless an operator has stored that success.
   const history = await jobs.history(child.id)
   return hasBelow || history.some(({ event, detail }) => event === 'resolved' && detail === state) ? 'final' : 'clear'

@@ -16,6 +16,7 @@ import { isOutage } from '../../lease/release-after-outage.ts'
 import { reportNotStored } from '../../lease/warnings.ts'
 import { isFinal, type WrittenStep, type WrittenSteps } from '../../lease/written-steps.ts'
 import { OUTCOME_VERSION } from '../../operation/outcome.ts'
+import { givenName, withWait } from '../../stored/wait-names.ts'
 import { type OwnerEngine } from '../encryption/owner-engine.ts'
 import { lostRow, pathOf } from '../step/failure-rows.ts'
 import type { Attempted } from './claimed.ts'
@@ -26,6 +27,8 @@ type Jobs = OwnerEngine<unknown>['store']['jobs']
 const TRY_MS = 60_000
 const PAUSE = { minMs: 50, maxMs: 1_000 }
 const REASON = 'a fail-over lost steps'
+const OTHER_MESSAGE =
+  'a fail-over lost a message that the job had read, and a redrive would count a later one as handled'
 
 /** The end of an attempt, after its lost steps are restored. The caller waits for that only if the store has just refused a write. */
 export async function afterLostSteps<Tx>(
@@ -75,11 +78,11 @@ async function restoreLostSteps<Tx>(
       const lease = await leaseOn(jobs, job, held.leaseMs, tokens)
       if (lease === undefined) return undefined
       await writeAgain(jobs, lease, written, rows)
-      const { state, dueInMs } = job.state === 'unknown' ? job : ({ state: 'processing', dueInMs: 0 } as const)
-      await jobs.release(lease, { state, dueInMs, failed: false, reason: REASON })
+      const { state, dueInMs, reason } = releaseOf(job, hasOtherMessage(written, rows))
+      await jobs.release(lease, { state, dueInMs, failed: false, reason })
       const error = new OnceError('LEASE_LOST', 'A fail-over of the database has lost steps of this attempt')
       reportNotStored(reporter, lease.id, 'go on', error)
-      return { kind: 'released', state, reason: REASON, error }
+      return { kind: 'released', state, reason, error }
     } catch (error) {
       if (!isOutage(error)) return undefined
     }
@@ -89,6 +92,23 @@ async function restoreLostSteps<Tx>(
     })
   } while (!held.isEnding && !runs.isStopping && performance.now() < untilMs)
   return undefined
+}
+
+function releaseOf({ state, dueInMs }: JobRecord, needsPerson: boolean) {
+  if (needsPerson) return { state: 'parked', dueInMs: null, reason: OTHER_MESSAGE } as const
+  return {
+    ...(state === 'unknown' ? { state, dueInMs } : ({ state: 'processing', dueInMs: 0 } as const)),
+    reason: REASON,
+  }
+}
+
+/** A new message takes the first free number, which may be that of a lost one. The restored calls were made for the lost one. */
+function hasOtherMessage({ inherited }: WrittenSteps, rows: readonly StepRecord[]): boolean {
+  const stored = new Map(rows.filter(({ isLeftOut }) => !isLeftOut).map(({ name, result }) => [name, result]))
+  return inherited.some(({ name, result, isLeftOut }) => {
+    const signal = withWait(name)?.wait.name ?? ''
+    return givenName(signal) !== signal && !isLeftOut && stored.has(name) && stored.get(name) !== result
+  })
 }
 
 /** Without its operation, the caller's retry would make the calls again. A finished operation keeps its key, so nothing is stored then. */

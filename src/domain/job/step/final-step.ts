@@ -10,6 +10,7 @@
 import type { Family } from '../../../contracts/store/job/family.ts'
 import type { Decision } from '../../../contracts/store/job/job-changes.ts'
 import type { View } from '../../../contracts/store/job/job-view.ts'
+import { nextTurn } from '../../../shared/fake-timer-safe-waits.ts'
 import { cancelJob } from '../../act/cancel.ts'
 import { hasOutcome, isSurelyRejecting, liveJob } from '../../act/job-facts.ts'
 import { controlName } from '../../claim/limits.ts'
@@ -50,10 +51,10 @@ export function noteFinal<Tx>({ history, port }: Run<Tx>, option: boolean | unde
 }
 
 /** @param isHalted - The step only replays, or settles its doubt. */
-export async function beginFinalStep<Tx>(run: Run<Tx>, isHalted: boolean): Promise<void> {
+export async function beginFinalStep<Tx>(run: Run<Tx>, name: string, isHalted: boolean): Promise<void> {
   const { engine, port, admission } = run
   if (hasPassedFinalStep(port.held)) return
-  await storeMark(run, FINAL_MARK)
+  await storeMark(run, FINAL_MARK, JSON.stringify(name))
   try {
     await untilAnswered(port, () => engine.store.jobs.controls.noteFinalSteps(controlOfFinalSteps(run.settings.kind)))
     if (!(await untilAnswered(port, () => markAncestors(run))) && !isHalted)
@@ -63,9 +64,29 @@ export async function beginFinalStep<Tx>(run: Run<Tx>, isHalted: boolean): Promi
   }
 }
 
-/** Before the handler gets the result. After a crash in between, the replay of the stored step comes here again. */
+/** Call it before the handler gets the result. After a crash in between, the replay of the stored step comes here again. */
 export function passFinalStep<Tx>(run: Run<Tx>): Promise<void> {
   return storeMark(run, PASSED_MARK)
+}
+
+export function watchIfFinal<T>(
+  held: HeldLease,
+  options: { readonly final?: unknown } | undefined,
+  step: Promise<T>,
+): Promise<T> {
+  if (options?.final === true) held.notes.finalStepRuns(step)
+  return step
+}
+
+/**
+ * A replay after a cancel closes each call that was not applied. A final step in a parallel branch may still void that cancel, so
+ * this waits for it, and halts the handler before the call if the operation goes on or stays in doubt.
+ */
+export async function awaitFinalSteps<Tx>({ port, admission }: Run<Tx>): Promise<void> {
+  await nextTurn()
+  await port.held.notes.finalStepsEnded()
+  admission.check()
+  if (hasPassedFinalStep(port.held)) throw admission.halt as Error
 }
 
 /** Ends the lease of a child whose parent does not go on, unless the child has passed a final step. @throws {OnceError} LEASE_LOST */
@@ -76,10 +97,10 @@ export async function cancelChild<Tx>({ store }: OwnerEngine<Tx>, held: HeldLeas
   held.check()
 }
 
-async function storeMark<Tx>({ port, admission }: Run<Tx>, mark: string): Promise<void> {
+async function storeMark<Tx>({ port, admission }: Run<Tx>, mark: string, result: string | null = null): Promise<void> {
   if (port.held.notes.hasMark(mark)) return
   // The handler must not take this error for a failure of its step.
-  await writeStep(port, markRow(mark)).catch((error: unknown) => {
+  await writeStep(port, { ...markRow(mark), result }).catch((error: unknown) => {
     throw admission.suspend(error)
   })
   port.held.notes.marked(mark)

@@ -26,11 +26,16 @@ export interface WaitLength {
 export function msOf(wait: Wait, length: WaitLength, nowMs: number): number {
   const { timeoutMs, until } = length
   const isDate = timeoutMs === undefined && until !== undefined
-  const ms = isDate ? epochMsOf(until) - nowMs : until === undefined ? millisecondsOf('a wait', timeoutMs) : undefined
+  const [method, needs] = usageOf(wait, length)
+  const ms = isDate ? epochMsOf(until) - nowMs : until === undefined ? millisecondsOf(method, timeoutMs) : undefined
   if (typeof ms === 'number' && Math.abs(ms) <= WAIT_MS_MAX) return Math.max(0, Math.ceil(ms))
-  const ofSleep = 'until' in length ? 'op.sleepUntil needs a Date' : 'op.sleep needs milliseconds'
-  const ofTime = wait.looks === true ? 'op.waitUntil needs timeoutMs' : ofSleep
-  const method = givenName(wait.name) === wait.name ? 'op.waitFor' : 'op.receive'
-  const needs = wait.for === 'signal' ? `${method} needs timeoutMs, or a Date as until` : ofTime
-  throw inOwnWords(new TypeError(`${needs}, within 366 days before or after now`))
+  throw inOwnWords(new TypeError(`${method} needs ${needs}, within 366 days before or after now`))
+}
+
+function usageOf(wait: Wait, length: WaitLength): readonly [method: string, needs: string] {
+  const timeout = 'timeoutMs as a number or a duration'
+  if (wait.for === 'signal')
+    return [givenName(wait.name) === wait.name ? 'op.waitFor' : 'op.receive', `${timeout}, or a Date as until`]
+  if (wait.looks === true) return ['op.waitUntil', timeout]
+  return 'until' in length ? ['op.sleepUntil', 'a Date or an instant'] : ['op.sleep', 'milliseconds or a duration']
 }

@@ -54,9 +54,9 @@ async function started(shop: Shop, handler: Handler, options: object = {}) {
   return { kind, outcome: async () => (await kind.outcomes([shop.name]))?.[0] }
 }
 
-async function dryRun(shop: Shop): Promise<string> {
+async function dryRun(shop: Shop, name: Shop['name'] = shop.name): Promise<string> {
   let text = ''
-  await shop.once.admin.cancel(shop.name, { ...ACT, dryRun: true, onNotice: ({ message }) => (text = message) })
+  await shop.once.admin.cancel(name, { ...ACT, dryRun: true, onNotice: ({ message }) => (text = message) })
   return text
 }
 
@@ -183,6 +183,44 @@ function cancelCases(open: () => Shop): void {
     expect([await outcome(), shop.done]).toEqual([CANCELLED, ['release']])
   })
 
+  test('a cancel releases the hold if its replay fails before a final transaction that was rolled back', async () => {
+    const shop = open()
+    const { kind, outcome } = await started(shop, async (op) => {
+      await hold(shop, op)
+      if (op.fence > 1n) await down()
+      await op.transaction('send', down, { final: true })
+    })
+    await kind.cancel(shop.name)
+    await later(shop)
+    expect([await outcome(), shop.done]).toEqual([CANCELLED, RELEASED])
+  })
+
+  test('a void cancel gives up no call that runs beside the payout', async () => {
+    const shop = open()
+    let isUp = false
+    const later429 = Object.assign(new Error('later'), { status: 429 })
+    const call = (name: string, error: Error) => () => (isUp ? shop.apply(name) : Promise.reject(error))
+    const fee = { request: null, delivery: 'keyed', patienceMs: 0, call: sendingKey(call('fee', later429)) } as const
+    const payout = { ...fee, final: true, call: sendingKey(call('payout', NO_ANSWER)) }
+    const handler = (op: Op) => Promise.all([op.effect('fee', fee), op.effect('payout', payout)])
+    const { kind, outcome } = await started(shop, handler, { unordered: true })
+    await kind.cancel(shop.name)
+    isUp = true
+    await later(shop, 60_000)
+    expect([(await outcome())?.state, shop.done]).toEqual(['succeeded', ['payout', 'fee']])
+  })
+
+  test('the dry run for a key of latest names the payout of its newest run', async () => {
+    const shop = open()
+    const pay = withdrawal(shop, nap)
+    const kind = shop.once.define(`sync-${shop.name.key}`, {
+      key: (_run: number) => 'key',
+      handler: (op, run) => run > 1 && pay(op),
+    })
+    for (const run of [1, 2]) await kind.add(run, { whenExists: 'latest' }).then(() => workAll(shop))
+    expect(await dryRun(shop, { scope: kind.name, key: 'key' })).toMatch(/The payout "payout".*final step/s)
+  })
+
   test('code without final does not compensate a payout that code with it has begun', async () => {
     const shop = open()
     const payout = { delivery: 'at-most-once', call: () => Promise.reject(NO_ANSWER), final: true } as Payout
@@ -299,6 +337,7 @@ function familyCases(open: () => Shop): void {
       await op.waitUntil('ended', () => leaf.outcomes(jobs), UNTIL)
     })
     const { kind } = await started(shop, parentOf(shop, depth === 1 ? leaf : middle))
+    expect(await dryRun(shop)).toContain('A child has begun a final step')
     expect(await kind.cancel(shop.name)).toBe('cancelling')
     for (let round = 0; round < 3; round++) await later(shop)
     expect([await stateOf(shop), await reasonOf(shop)]).toEqual(['parked', expect.stringContaining('a child has')])
@@ -320,6 +359,50 @@ function familyCases(open: () => Shop): void {
       isMade ? 'parked' : 'rejected',
       !isMade,
     ])
+  })
+
+  /** Its payout gets no response, was not made, and waits out the default `settleAfterMs` after a cancel. */
+  const unpaidChild = (shop: Shop) =>
+    partOf(
+      shop,
+      'child',
+      withdrawal(shop, undefined, { call: () => Promise.reject(NO_ANSWER), reconcile: notApplied }),
+      {
+        backoff: { minMs: 600_000, maxMs: 600_000 },
+      },
+    )
+
+  test('a parent is not parked for a doubt of its child that settles itself', async () => {
+    const shop = open()
+    const { kind, outcome } = await started(shop, parentOf(shop, unpaidChild(shop)))
+    await kind.cancel(shop.name)
+    for (const ms of [0, 3_000, 3_600_000, 3_600_000, 3_600_000]) await later(shop, ms)
+    expect([await outcome(), shop.done.at(-1)]).toEqual([CANCELLED, 'release of parent'])
+  })
+
+  test('a parent that has given up and cancelled its child does not go forward again', async () => {
+    const shop = open()
+    let failures = 0
+    const book = (op: Op) => op.transaction('book', () => (failures++ === 0 ? down() : shop.apply('book of parent')))
+    const end = (op: Op) => op.sleep('rest', 1_000).then(() => book(op))
+    const { outcome } = await started(shop, parentOf(shop, unpaidChild(shop), end), GIVES_UP)
+    for (const ms of [2_000, 3_000, 3_600_000, 3_600_000, 3_600_000]) await later(shop, ms)
+    expect([await outcome(), shop.done.includes('book of parent')]).toEqual([EXHAUSTED, false])
+  })
+
+  test('a rejected parent that is parked for one payout stops the others', async () => {
+    const shop = open()
+    const child = partOf(shop, 'child', async (op, name) => {
+      if (name === 'bob') await nap(op)
+      return await withdrawal(shop)(op)
+    })
+    await started(shop, async (op) => {
+      await op.startChildren('payouts', child, ['ann', 'bob'])
+      await op.sleep('rest', 1_000)
+      return NO
+    })
+    for (const ms of [2_000, 3_600_000]) await later(shop, ms)
+    expect([await stateOf(shop), shop.done]).toEqual(['parked', BOOKED])
   })
 
   test('a child that pays during the last attempt of its parent still prevents the compensation', async () => {
