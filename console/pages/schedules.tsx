@@ -50,8 +50,8 @@ function Rows({ rows }: { readonly rows: readonly ListedSchedule[] }) {
       <Name text={key} />
     </a>
   )
-  const times = ({ cron, timeZone = 'UTC', everyMs = 0 }: ListedSchedule) =>
-    cron === undefined ? `every ${span(everyMs)}` : visible(`${cron} ${timeZone}`)
+  const times = ({ cron, timeZone = 'UTC', everyMs = 0, isEnded }: ListedSchedule) =>
+    isEnded ? 'ended' : cron === undefined ? `every ${span(everyMs)}` : visible(`${cron} ${timeZone}`)
   const trouble = ({ missed, failure }: ListedSchedule) => (
     <>
       {missed > 0 && <Badge tone="warn">{number(missed)} missed</Badge>} {failure && visible(failure)}

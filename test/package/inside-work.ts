@@ -190,6 +190,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'kind.schedule': joins(() => kind.schedule(randomUUID(), { cron: '0 0 1 1 *', payload: null })),
     'kind.unschedule': joins(() => kind.unschedule('missing')),
     'kind.schedules': joins(() => kind.schedules()),
+    'kind.reencryptSchedules': refused('walk.reencryptSchedules', () => kind.reencryptSchedules()),
     'kind.run': refused('walk.run', () => kind.run(fresh())),
     'once.transaction': refused('once.transaction', () => once.transaction(fresh(), () => 1)),
     'once.statement': refused('once.statement', () => once.statement(fresh(), { text: 'select 1' })),

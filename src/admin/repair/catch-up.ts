@@ -17,8 +17,9 @@ import { refuseNesting } from '../../domain/transaction/current-work.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { describe, refuseUnknownOptions } from '../../shared/options.ts'
 import { checkAct, type DryRunOptions, flagOf } from '../actor-and-reason.ts'
+import { auditIn } from './audit-in-transaction.ts'
 import { explain } from './read-state-for-notice.ts'
-import { auditIn, takeListedTicks } from './stored-schedules.ts'
+import { takeListedTicks } from './stored-schedules.ts'
 
 export interface CatchUpReference {
   /** The name of the schedule, or the kind of stored schedules. */

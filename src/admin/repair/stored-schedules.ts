@@ -16,6 +16,7 @@ import {
   inOwnTransaction,
   listedOf,
   listPage,
+  moveOrRemove,
   pagesOf,
   schedulesIn,
   scopeStartOf,
@@ -25,6 +26,7 @@ import { OnceError } from '../../shared/errors.ts'
 import { describe, refuseUnknownOptions } from '../../shared/options.ts'
 import { checkAct, type DryRunOptions, flagOf } from '../actor-and-reason.ts'
 import { checkId } from '../reference.ts'
+import { auditIn } from './audit-in-transaction.ts'
 
 export interface SchedulesFilter extends SchedulePaging {
   readonly id?: string | undefined
@@ -107,7 +109,7 @@ export async function takeListedTicks(
       })
       const moves = changes.map(({ move }) => move)
       const write = async (tx: unknown, by: NonNullable<typeof entry>) => {
-        const ids = await store.moveIn(tx, moves)
+        const ids = await moveOrRemove(store, tx, moves)
         if (ids.length > 0) await auditIn(engine, tx, { ...by, subject: kind }, { schedules: ids.length })
         return ids
       }
@@ -123,17 +125,6 @@ export async function takeListedTicks(
     return taken
   }
   throw new OnceError('OPERATION_IN_PROGRESS', `Other transactions keep changing the schedules of "${kind}"`)
-}
-
-/** A change of no job is the stores' way to write to the audit log in a given transaction. (I16) */
-export async function auditIn<Tx>(
-  { store }: Engine<Tx>,
-  tx: Tx,
-  { act, subject, actor, reason }: Act & { readonly act: string; readonly subject: string },
-  detail: object,
-): Promise<void> {
-  const audit = [{ act, subject, actor, reason, detail: JSON.stringify(detail) }]
-  await store.jobs.change({ doing: 'auditing an act on schedules' }, () => ({ answer: null, audit }), tx)
 }
 
 function checkKind(where: string, kind: unknown): string {

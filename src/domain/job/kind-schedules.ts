@@ -42,18 +42,22 @@ export interface ListedSchedule {
   /** That of its jobs. */
   readonly scope: readonly string[]
   readonly key: string
+  /** The version of the kind that has set it. Its jobs have this version. */
+  readonly version: number
   readonly cron?: string | undefined
   readonly everyMs?: number | undefined
   readonly timeZone?: string | undefined
   readonly catchUp?: 'all' | 'last' | 'none' | undefined
   readonly overlap?: 'beside' | 'skip' | 'replace' | undefined
   readonly catchUpMaxMs?: number | undefined
-  /** Its next tick, milliseconds since 1970. Null if this process cannot read its times. */
+  /** Its next tick, milliseconds since 1970. Null if it has ended, or if this process cannot read its times. */
   readonly nextAtMs: number | null
   /** The ticks that wait for `catch-up`, or for a worker after it. */
   readonly missed: number
   /** The name of the error, while it cannot start its job. */
   readonly failure?: string | undefined
+  /** After `kind.unschedule`, while it has due or missed ticks. Only operators see such a schedule. */
+  readonly isEnded?: true | undefined
 }
 
 export interface SchedulePaging {
@@ -80,10 +84,12 @@ export interface KindSchedules<Payload> {
    * @throws {TypeError} The times cannot be read. A payload that `add` would refuse fails in the same way here.
    */
   schedule(key: JobKey, options: KindScheduleOptions<Payload>): Promise<'created' | 'changed' | 'unchanged'>
-  /** Removes a schedule with its payload and its missed ticks. Jobs that exist still run. It joins a guarded transaction too. */
+  /** Stops new ticks. Jobs that exist still run, due ticks still start, and missed ones stay listed. It joins a guarded transaction too. */
   unschedule(schedule: ScheduleReference): Promise<'removed' | 'notFound'>
-  /** A page of the kind's stored schedules, or of those of one tenant. */
+  /** A page of the kind's stored schedules, or of those of one tenant. An unreadable `payload` is undefined, and `failure` says why. */
   schedules(
     filter?: SchedulePaging & { readonly tenant?: ScopeInput | undefined },
-  ): Promise<SchedulesPage<ListedSchedule & { readonly payload: Payload }>>
+  ): Promise<SchedulesPage<ListedSchedule & { readonly payload: Payload | undefined }>>
+  /** For a rotation of keys: encrypts the payloads of all the kind's stored schedules with the `current` key, and counts them. */
+  reencryptSchedules(): Promise<{ readonly changed: number; readonly unreadable: number }>
 }

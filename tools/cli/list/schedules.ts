@@ -13,16 +13,18 @@ export function schedulesText(page: SchedulesPage): string {
   return tableText({
     title: 'Stored schedules',
     columns: ['ID', 'KIND', 'SCOPE', 'KEY', 'TIMES', 'NEXT', 'MISSED', 'FAILURE'],
-    rows: page.schedules.map(({ id, kind, scope, key, cron, timeZone, everyMs, nextAtMs, missed, failure }) => [
-      id,
-      kind,
-      JSON.stringify(scope),
-      key,
-      cron === undefined ? `every ${everyMs} ms` : `${cron} ${timeZone ?? 'UTC'}`,
-      nextAtMs === null ? null : new Date(nextAtMs).toISOString(),
-      missed || null,
-      failure ?? null,
-    ]),
+    rows: page.schedules.map(
+      ({ id, kind, scope, key, cron, timeZone, everyMs, nextAtMs, missed, failure, isEnded }) => [
+        id,
+        kind,
+        JSON.stringify(scope),
+        key,
+        isEnded ? 'ended' : cron === undefined ? `every ${everyMs} ms` : `${cron} ${timeZone ?? 'UTC'}`,
+        nextAtMs === null ? null : new Date(nextAtMs).toISOString(),
+        missed || null,
+        failure ?? null,
+      ],
+    ),
     next,
   })
 }

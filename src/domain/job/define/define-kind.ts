@@ -39,6 +39,7 @@ import { stateEncryptionOfKind } from '../encryption/stated-encryption.ts'
 import type { Tie } from '../family/cause.ts'
 import { readersOf } from '../follow/readers.ts'
 import {
+  CHECKED_TEXT,
   type DefinedKind,
   DIGESTS,
   type Job,
@@ -154,8 +155,10 @@ export function defineKind<Tx, Payload, Result>(
     return { attempt, key, payload: text, digests, ...ofKind }
   }
   const { schema, limit } = settings
-  const toStore = async (given: RequestedJob): Promise<RequestedJob> => {
-    const wanted = schema === undefined ? given : await checkedStart(schema, given, engine.jobPayloadBytesMax)
+  const toStore = async (given: RequestedJob, checkedText?: string): Promise<RequestedJob> => {
+    let wanted = given
+    if (checkedText !== undefined) wanted = { ...given, payload: checkedText }
+    else if (schema !== undefined) wanted = await checkedStart(schema, given, engine.jobPayloadBytesMax)
     // A worker can only warn about a cost that fails.
     if (limit?.cost !== undefined) costMs(limit, jobOf(wanted.payload).payload)
     if (encryption === undefined) return wanted
@@ -165,7 +168,8 @@ export function defineKind<Tx, Payload, Result>(
   const prepared = async (job: Job<Payload>, startOptions: StartOptions): Promise<Start<Tx>> => {
     const [cause, tie] = [causeAround(), (job as { [PARENT]?: Tie } | undefined)?.[PARENT]]
     refuseWhenExists(name, job?.key, startOptions?.whenExists)
-    const wanted = await toStore(wantedOf(job, startOptions?.whenExists === 'latest'))
+    const given = wantedOf(job, startOptions?.whenExists === 'latest')
+    const wanted = await toStore(given, (job as { [CHECKED_TEXT]?: string })[CHECKED_TEXT])
     refuseOwnJob(wanted.attempt.id, name)
     if (isRefund) causeSourceAround()?.startsRefund?.()
     inheritPassed(engine, wanted.attempt.id, workInTransaction()?.id)

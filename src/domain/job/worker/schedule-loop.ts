@@ -99,6 +99,7 @@ export class ScheduleLoop<Tx> {
     this.#hasSchedules = own.length > 0
     let sleepMs = this.#lookMs
     for (const { kind, dueAtMs } of own) {
+      if (await this.#kinds.get(kind)?.moveSchedules?.()) sleepMs = 0
       if (dueAtMs > nowMs) sleepMs = Math.min(sleepMs, dueAtMs - nowMs)
       else sleepMs = (await this.#kinds.get(kind)?.startDueTicks?.(waitedMs)) ? 0 : Math.min(sleepMs, HELD_MS)
     }

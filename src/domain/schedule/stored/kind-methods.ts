@@ -1,5 +1,5 @@
 /**
- * `kind.schedule`, `kind.unschedule` and `kind.schedules`. They read their arguments at once, because the caller may change its objects
+ * The methods of a kind for its stored schedules. They read their arguments at once, because the caller may change its objects
  * afterwards, and join the transaction around the caller. The rest of their code is loaded at its first use.
  *
  * @module
@@ -10,16 +10,14 @@ import { OnceError } from '../../../shared/errors.ts'
 import { Lazy } from '../../../shared/lazy.ts'
 import { definedKind, kinds, OUR_KEYS } from '../../job/kind.ts'
 import type { KindSchedules, ScheduleReference } from '../../job/kind-schedules.ts'
-import { type JobKey, Naming } from '../../job/naming/naming.ts'
-import { tickKey } from '../../job/naming/tick-key.ts'
 import { refuseInvalid } from '../../job/payload/checked-payload.ts'
 import { encodeJob } from '../../job/payload/encode-job.ts'
 import type { Engine } from '../../operation/engine.ts'
-import { identify, type ScopeInput, scopePart, scopeParts, uuidOf } from '../../operation/identity.ts'
 import { hasMissingValue, isScopeMissing, missingInScope } from '../../operation/missing-value.ts'
-import { admitLateCall, joinedOf, workInTransaction } from '../../transaction/current-work.ts'
+import { admitLateCall, joinedOf, refuseNesting, workInTransaction } from '../../transaction/current-work.ts'
 import { KIND_SCHEDULE_OPTIONS, rulesOf } from '../options.ts'
 import type { Call, ScheduleHost, ScheduleName } from './host.ts'
+import { nameOf, namingOf } from './names.ts'
 
 const calls = /* @__PURE__ */ new Lazy(() => import('./calls.ts'))
 const ticking = /* @__PURE__ */ new Lazy(() => import('./start-ticks.ts'))
@@ -33,11 +31,14 @@ export function withSchedules<Tx, Kind extends object>(
   const kind = definedKind<Tx>(given)
   const { name, settings } = kind
   const host: ScheduleHost<Tx> = { engine, kind }
+  const { scope, exactScope } = settings.naming?.options ?? {}
+  const moveSchedules = async () => await (await ticking.get()).moveUnscoped(host)
   // The jobs of listeners and webhooks come from their events, so their workers need not look for schedules.
   if (!(OUR_KEYS in declared) && settings.isRefund !== true)
     kinds.set(given, {
       ...definedKind(given),
       startDueTicks: async (waitedMs) => (await ticking.get()).startDueTicks(host, waitedMs),
+      ...((scope ?? exactScope) !== undefined && { moveSchedules }),
     })
 
   const methods: KindSchedules<unknown> = {
@@ -61,14 +62,18 @@ export function withSchedules<Tx, Kind extends object>(
       }),
     unschedule: (reference) =>
       joining(engine, `${name}.unschedule`, async (call) => {
-        const { id } = referredTo(host, reference)
-        return await (await calls.get()).unschedule(host, call, id)
+        const named = referredTo(host, reference)
+        return await (await calls.get()).unschedule(host, call, named)
       }),
     schedules: (filter = {}) =>
       joining(engine, undefined, async (call) => {
         const copy = { ...filter }
         return await (await calls.get()).list(host, call, copy)
       }),
+    async reencryptSchedules() {
+      refuseNesting(`${name}.reencryptSchedules`)
+      return await (await calls.get()).reencrypt(host)
+    },
   }
   return Object.assign(given, methods as KindSchedules<never>)
 }
@@ -87,18 +92,6 @@ function joining<Tx, T>(engine: Engine<Tx>, change: string | undefined, run: (ca
 export function referredTo<Tx>(host: Pick<ScheduleHost<Tx>, 'kind'>, reference: ScheduleReference): ScheduleName {
   const { scope, key } = namingOf(host, '').ofReference(reference)
   return nameOf(host, scope, key)
-}
-
-/** The kind's own `key` plays no part, because each tick has a key of its own. */
-function namingOf<Tx>({ kind }: Pick<ScheduleHost<Tx>, 'kind'>, key: JobKey): Naming {
-  return new Naming(kind.name, { ...kind.settings.naming?.options, key: () => scopePart(key) as JobKey })
-}
-
-function nameOf<Tx>({ kind }: Pick<ScheduleHost<Tx>, 'kind'>, given: ScopeInput, key: string): ScheduleName {
-  const { scope } = identify(given, key)
-  // The key must leave room for the instant.
-  identify(given, tickKey(key, new Date(0).toISOString()))
-  return { id: uuidOf([kind.name, ...scopeParts(given)], key), scope, key }
 }
 
 /** All customers without an id would overwrite one schedule. */

@@ -5,6 +5,7 @@
  */
 
 import type {
+  ScheduleMove,
   SchedulePage,
   ScheduleRow,
   ScheduleSelection,
@@ -25,7 +26,7 @@ import { type ScopeInput, scopeParts } from '../../operation/identity.ts'
 import { runTransaction } from '../../operation/retry-loop.ts'
 import { PROGRESS_SCOPE } from '../../progress/stream-identity.ts'
 import { listedIn } from '../listed-ticks.ts'
-import { nextTick, storedPositionOf } from './stored-position.ts'
+import { isFinished, nextTick, storedPositionOf } from './stored-position.ts'
 
 type Kind = Pick<DefinedKind<unknown>, 'name' | 'settings'>
 
@@ -63,6 +64,22 @@ export async function inOwnTransaction<Tx, T>(engine: Engine<Tx>, work: (tx: Tx)
   }
   await detached(() => runTransaction({ ...engine, secrets: engine.givenSecrets }, operation, run, options, true))
   return result as T
+}
+
+/** As `moveIn`, but it removes an ended schedule that has no tick left. */
+export async function moveOrRemove<Tx>(
+  store: ScheduleStore<Tx>,
+  tx: Tx,
+  moves: readonly ScheduleMove[],
+): Promise<readonly string[]> {
+  const moved = await store.moveIn(tx, moves)
+  const finished = moves.filter((move) => isFinished(storedPositionOf(move)) && moved.includes(move.id))
+  if (finished.length > 0)
+    await store.removeIn(
+      tx,
+      finished.map(({ id }) => id),
+    )
+  return moved
 }
 
 /** Without payloads. It yields nothing on a store without schedules. */
@@ -103,13 +120,14 @@ export async function listPage<Listed>(
 
 export function listedOf(row: ScheduleRow): ListedSchedule {
   const position = storedPositionOf(row)
-  const { times, catchUp, overlap, catchUpMaxMs, failure } = position
-  const set = Object.entries({ ...times, catchUp, overlap, catchUpMaxMs, failure })
+  const { times, catchUp, overlap, catchUpMaxMs, failure, isEnded, version = 1 } = position
+  const set = Object.entries({ ...times, catchUp, overlap, catchUpMaxMs, failure, isEnded })
   return {
     id: row.id,
     kind: row.kind,
     scope: JSON.parse(row.scope) as string[],
     key: row.key,
+    version,
     ...Object.fromEntries(set.filter(([, value]) => value !== undefined)),
     nextAtMs: nextTick(position)?.at.getTime() ?? null,
     missed: listedIn(position).reduce((sum, { count }) => sum + count, 0),

@@ -47,6 +47,148 @@ export function storedCases(open: () => Shop): void {
   callCases(open)
   tickCases(open)
   operatorCases(open)
+  endCases(open)
+  scopeCases(open)
+  versionCases(open)
+}
+
+const BY_TEAM = { scope: ({ team }: Report) => team }
+const rowsOf = async ({ once }: Shop, { name }: Reports) => (await once.admin.schedules({ kind: name })).schedules
+
+function endCases(open: () => Shop): void {
+  test('unschedule keeps the due and the missed ticks, and the row goes with the last of them', async () => {
+    const [shop, { cron, before, ticks }] = [open(), hourly()]
+    const reports = reportsOf(shop)
+    await reports.schedule('a', { cron, payload: ACME })
+    await rewind(shop.once, reports.name, before(3))
+    expect([await reports.unschedule('a'), await reports.unschedule('a')]).toEqual(['removed', 'notFound'])
+    expect(await keysOf(reports)).toEqual([])
+    await workOn(shop, reports)
+    expect(shop.done).toEqual([`a@${ticks(1)[0]}`])
+    expect(await rowsOf(shop, reports)).toMatchObject([{ isEnded: true, missed: 2, nextAtMs: null }])
+    await shop.once.admin.catchUp({ schedule: reports.name }, ACT)
+    await workOn(shop, reports)
+    expect(shop.done.sort()).toEqual(ticks(3).map((at) => `a@${at}`))
+    expect(await rowsOf(shop, reports)).toEqual([])
+  })
+
+  test.for(['dismiss', 'erase', 'unschedule'] as const)("an operator's %s removes an ended schedule", async (act) => {
+    const [shop, { cron, before }] = [open(), hourly()]
+    const [reports, { admin }] = [reportsOf(shop), shop.once]
+    await reports.schedule('a', { cron, payload: ACME })
+    await rewind(shop.once, reports.name, before(3))
+    await workOn(shop, reports)
+    await reports.unschedule('a')
+    expect(await findingsOf(shop, reports)).toMatchObject([{ state: 'ticks-missed', count: 2 }])
+    if (act === 'dismiss') await admin.catchUp({ schedule: reports.name }, { ...ACT, dismiss: true })
+    else if (act === 'erase') await admin.erase({ scope: reports.name }, ACT)
+    else await admin.unschedule({ kind: reports.name }, ACT)
+    expect(await rowsOf(shop, reports)).toEqual([])
+  })
+
+  test('setting an equal schedule ends the wait for a clock that was ahead', async () => {
+    const [shop, { cron, before, ticks }] = [open(), hourly()]
+    const reports = reportsOf(shop)
+    await reports.schedule('a', { cron, payload: ACME })
+    await rewind(shop.once, reports.name, before(-9_000))
+    expect(await reports.schedule('a', { cron, payload: ACME })).toBe('unchanged')
+    expect(await rowsOf(shop, reports)).toMatchObject([{ nextAtMs: Date.parse(String(ticks(1))) + HOUR_MS }])
+  })
+}
+
+function scopeCases(open: () => Shop): void {
+  test('after a kind has got a scope, schedule and unschedule find its former schedules', async () => {
+    const [shop, { cron, before, ticks }] = [open(), hourly()]
+    const former = reportsOf(shop)
+    for (const key of 'ab') await former.schedule(key, { cron, payload: ACME })
+    await rewind(shop.once, former.name, before(1))
+    const reports = reportsOf(shop, BY_TEAM)
+    expect(await reports.unschedule({ tenant: 'other', key: 'a' })).toBe('notFound')
+    expect(await reports.schedule('a', { cron, payload: ACME })).toBe('unchanged')
+    expect(await reports.unschedule({ tenant: 'acme', key: 'b' })).toBe('removed')
+    await workOn(shop, reports)
+    expect(shop.done.sort()).toEqual([`a@${ticks(1)[0]}`, `b@${ticks(1)[0]}`])
+    expect(await rowsOf(shop, reports)).toMatchObject([{ key: 'a', scope: ['acme', reports.name] }])
+  })
+
+  test('a worker moves them to their tenants before they are due, so that erase finds them', async () => {
+    const [shop, { cron }] = [open(), hourly()]
+    await reportsOf(shop).schedule('a', { cron, payload: { team: shop.name.key } })
+    await workOn(shop, reportsOf(shop, BY_TEAM))
+    expect(await shop.once.admin.erase({ scope: shop.name.key }, ACT)).toMatchObject({ schedules: 1 })
+  })
+
+  test('a schedule that a process without the scope sets again ticks once, with the later payload', async () => {
+    const [shop, { cron, before }] = [open(), hourly()]
+    const former = reportsOf(shop)
+    const reports = reportsOf(shop, { ...BY_TEAM, handler: (_op: Op, { to }: Report) => shop.apply(String(to)) })
+    await reports.schedule('a', { cron, payload: { ...ACME, to: 'ann' } })
+    await rewind(shop.once, reports.name, before(1))
+    await former.schedule('a', { cron, payload: { ...ACME, to: 'bob' } })
+    await workOn(shop, reports)
+    expect(shop.done).toEqual(['bob'])
+    expect(await rowsOf(shop, reports)).toHaveLength(1)
+  })
+
+  test('a former schedule whose payload has no tenant goes on, and refuses a second one with its key', async () => {
+    const [shop, { cron, before }] = [open(), hourly()]
+    await reportsOf(shop).schedule('a', { cron, payload: {} as Report })
+    const reports = reportsOf(shop, BY_TEAM)
+    await rewind(shop.once, reports.name, before(1))
+    await workOn(shop, reports)
+    expect(shop.done).toHaveLength(1)
+    await expect(reports.schedule('a', { cron, payload: ACME })).rejects.toThrow('Unschedule that one first')
+    expect(await reports.unschedule({ scope: reports.name, key: 'a' })).toBe('removed')
+    expect(await reports.schedule('a', { cron, payload: ACME })).toBe('created')
+  })
+
+  test('a schedule whose tenant a deploy has changed waits with its ticks, and is listed', async () => {
+    const [shop, { cron, before }] = [open(), hourly()]
+    await reportsOf(shop, BY_TEAM).schedule('a', { cron, payload: ACME })
+    const reports = reportsOf(shop, { scope: ({ team }: Report) => ['eu', team] })
+    await rewind(shop.once, reports.name, before(1))
+    await workOn(shop, reports)
+    expect(shop.done).toEqual([])
+    expect(await findingsOf(shop, reports)).toMatchObject([{ state: 'schedule-late' }])
+  })
+}
+
+function versionCases(open: () => Shop): void {
+  const schemaOf = (validate: (value: Report) => object) => ({ '~standard': { version: 1, vendor: 'test', validate } })
+
+  test('a payload reaches the handler of its version, with the output of its schema, until it is set again', async () => {
+    const [shop, { cron, before }] = [open(), hourly()]
+    const first = reportsOf(shop, { schema: schemaOf((value) => ({ value: { ...value, to: 'default' } })) })
+    await first.schedule('a', { cron, payload: ACME })
+    const reports = reportsOf(shop, {
+      version: 2,
+      schema: schemaOf((value) => (value.to ? { value } : { issues: [{ message: 'missing' }] })),
+      handler: (_op: Op, { to }: Report) => shop.apply(`2 ${to}`),
+      earlier: { 1: (_op: Op, { to }: Report) => shop.apply(`1 ${to}`) },
+    })
+    await reports.schedule('b', { cron, payload: { ...ACME, to: 'ann' } })
+    await rewind(shop.once, reports.name, before(1))
+    await workOn(shop, reports)
+    expect(shop.done.sort()).toEqual(['1 default', '2 ann'])
+    expect(await first.schedule('b', { cron, payload: { ...ACME, to: 'ann' } })).toBe('changed')
+    expect(await reports.schedule('b', { cron, payload: { ...ACME, to: 'ann' } })).toBe('changed')
+  })
+
+  test.for([
+    [1, 2],
+    [2, 1],
+  ])('a schedule of version %i waits for a handler, and is listed', async ([stored, version]) => {
+    const [shop, { cron, before, ticks }] = [open(), hourly()]
+    await reportsOf(shop, { version: stored }).schedule('a', { cron, payload: ACME })
+    const reports = reportsOf(shop, { version })
+    await rewind(shop.once, reports.name, before(1))
+    await workOn(shop, reports)
+    expect(shop.done).toEqual([])
+    expect(await findingsOf(shop, reports)).toMatchObject([{ state: 'schedule-late' }])
+    await reports.schedule('a', { cron, payload: ACME })
+    await workOn(shop, reports)
+    expect(shop.done).toEqual([`a@${ticks(1)[0]}`])
+  })
 }
 
 function callCases(open: () => Shop): void {
@@ -133,11 +275,31 @@ function callCases(open: () => Shop): void {
     const rows = await (await store.schedules?.())?.page({ kind: kind.name, limit: 1, withPayload: true })
     expect(JSON.stringify(rows)).toMatch(/^(?!.*acme).*encrypted:/)
     const [both, later] = [withKeys('fresh', { ...old, ...fresh }), withKeys('fresh', fresh)]
-    await expect(later.kind.schedules()).rejects.toMatchObject({ code: 'SECRET_MISSING' })
+    expect((await later.kind.schedules()).schedules).toMatchObject([{ payload: undefined, failure: 'SECRET_MISSING' }])
     await passTick(both.once, both.kind, 'a')
     await passTick(later.once, later.kind, 'a')
     await workOn(later, later.kind)
     expect(shop.done).toEqual(['acme', 'acme'])
+  })
+
+  test('reencryptSchedules gives each payload the current key, as setting an equal schedule does', async () => {
+    const [shop, { cron }] = [open(), hourly()]
+    const withKeys = (current: string, ...names: string[]) => {
+      const encryption = { current, keys: Object.fromEntries(names.map((name) => [name, keyOf(name.length)])) }
+      const once = createOnce({ store: engineOf('test', shop.once).store, quiet: true })
+      return once.define(`r-${shop.name.key}`, { encryption, handler(_op, _payload: Report) {} })
+    }
+    for (const key of 'ab') await withKeys('old', 'old').schedule(key, { cron, payload: ACME })
+    await withKeys('lost', 'lost').schedule('c', { cron, payload: ACME })
+    const both = withKeys('fresh', 'old', 'fresh')
+    expect(await both.schedule('a', { cron, payload: ACME })).toBe('unchanged')
+    expect(await both.reencryptSchedules()).toEqual({ changed: 1, unreadable: 1 })
+    const { schedules } = await withKeys('fresh', 'fresh').schedules()
+    expect(Object.fromEntries(schedules.map(({ key, payload, failure }) => [key, payload ?? failure]))).toEqual({
+      a: ACME,
+      b: ACME,
+      c: 'SECRET_MISSING',
+    })
   })
 }
 
@@ -178,7 +340,7 @@ function tickCases(open: () => Shop): void {
     const host = { engine: engineOf('test', shop.once), kind: definedKind(reports) }
     const { rows, nowMs } = await (await schedulesIn(host.engine.store)).due(reports.name, 2)
     await reports.schedule('changed', { cron, payload: ACME })
-    await reports.unschedule('removed')
+    await shop.once.admin.unschedule({ id: String(rows.find(({ key }) => key === 'removed')?.id) }, ACT)
     await startTicks(host, rows, nowMs)
     await workOn(shop, reports)
     expect([rows.length, shop.done]).toEqual([2, ['acme']])

@@ -1,6 +1,7 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { createOnce } from '../../../../src/index.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
+import { passTick, passTime } from '../../../../tools/testing/pass-time.ts'
 import { Shop } from '../../job/cancel/cancel.cases.ts'
 import { workOn } from '../../job/family/family.cases.ts'
 import { rewind } from './rewind.ts'
@@ -46,6 +47,43 @@ test('by default, a delay of under a minute misses no tick', async () => {
   await workOn({ once }, kind)
   expect(done.length).toBeGreaterThanOrEqual(6)
   expect((await kind.schedules()).schedules).toMatchObject([{ missed: 0 }])
+})
+
+test('a schedule that is set again after unschedule has no tick in between', async () => {
+  const [{ store, once, kind, done }, { cron, ticks, before }] = [scene(), hourly()]
+  const options = { cron, catchUp: 'all', payload: null } as const
+  await kind.schedule('a', options)
+  await rewind(once, kind.name, before(1))
+  await kind.unschedule('a')
+  store.database.advance(3 * 3_600_000)
+  expect(await kind.schedule('a', options)).toBe('created')
+  store.database.advance(3_600_000)
+  await workOn({ once }, kind)
+  const firstMs = Date.parse(String(ticks(1)))
+  expect(done.sort()).toEqual([0, 4].map((hours) => `a@${new Date(firstMs + hours * 3_600_000).toISOString()}`))
+})
+
+test('a change after passTick does not repeat that tick', async () => {
+  const [{ once, kind }, { cron }] = [scene(), hourly()]
+  await kind.schedule('a', { cron, payload: null })
+  const first = await passTick(once, kind, 'a')
+  await kind.schedule('a', { cron, payload: ACME })
+  expect(await passTick(once, kind, 'a')).not.toEqual(first)
+})
+
+test.for([
+  [1, true],
+  [100, false],
+] as const)('at %i jobs a day, an hourly schedule warns of a pile: %s', async ([perDay, warns]) => {
+  const shop = new Shop(memory())
+  const kind = shop.once.define('report', { scope: () => 'acme', limit: { perScope: { perDay } }, handler() {} })
+  await kind.schedule('a', { cron: hourly().cron, payload: null })
+  for (let tick = 0; tick < 5; tick++) {
+    await passTick(shop.once, kind, { tenant: 'acme', key: 'a' })
+    await passTime(shop.once, { hours: 1 })
+    await workOn(shop, kind)
+  }
+  expect(shop.warnings.some(({ code }) => code === 'ticks-pile-up')).toBe(warns)
 })
 
 test('a call with forMs starts the due ticks, and says when the next one is due', async () => {
