@@ -244,6 +244,12 @@ export function workInTransaction(): WorkInTransaction | undefined {
   return work?.tx === undefined ? undefined : work
 }
 
+/** `workInTransaction` if its transaction is one of this engine's store, which a call can join while the work is `open`. */
+export function workInOwnStore({ flow }: { readonly flow: Pick<Running, 'origin'> }): WorkInTransaction | undefined {
+  const work = workInTransaction()
+  return work?.origin?.store === flow.origin?.store ? work : undefined
+}
+
 /** Resolves when the transaction around the caller has committed or rolled back, also in `outside`. Undefined without a transaction. */
 export function transactionEnd(): Promise<void> | undefined {
   let work = running.getStore()

@@ -6,7 +6,7 @@
 
 import type { Cancel, CancelAnswer } from '../../act/cancel.ts'
 import type { Engine } from '../../operation/engine.ts'
-import { admitLateCall, joinedOf, workInTransaction } from '../../transaction/current-work.ts'
+import { admitLateCall, joinedOf, workInOwnStore } from '../../transaction/current-work.ts'
 import type { JobReference, Naming } from '../naming/naming.ts'
 import { cancelAlone, cancelCommitted, cancelJoined, cancelOfJob } from './cancel.ts'
 
@@ -21,8 +21,7 @@ export function cancelByKind<Tx>(
   naming: Naming,
   job: JobReference,
 ): Promise<JobAnswer> {
-  const around = workInTransaction()
-  const own = around?.origin?.store === engine.flow.origin?.store ? around : undefined
+  const own = workInOwnStore(engine)
   const work = own?.open === true ? own : undefined
   const name = `${kind}.cancel`
   let cancel: Cancel | undefined

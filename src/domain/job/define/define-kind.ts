@@ -29,6 +29,7 @@ import {
   joinedOf,
   refuseOwnJob,
   type WorkInTransaction,
+  workInOwnStore,
   workInTransaction,
 } from '../../transaction/current-work.ts'
 import { isRolledBack } from '../../transaction/late-writes.ts'
@@ -52,7 +53,6 @@ import {
 import { batchingOf, handlerOfOne } from '../kind-options/batch.ts'
 import { costMs, declareLimit } from '../kind-options/limit.ts'
 import type { KindSchedules } from '../kind-schedules.ts'
-import { refuseRepeatable, refuseWhenExists } from '../naming/fresh-key.ts'
 import { Naming, type NamingOptions } from '../naming/naming.ts'
 import { type LeaseSettings, WAIT_OPTIONS } from '../options.ts'
 import { callWithStored, checkedStart, refuseInvalid } from '../payload/checked-payload.ts'
@@ -164,7 +164,7 @@ export function defineKind<Tx, Payload, Result>(
   }
   const prepared = async (job: Job<Payload>, startOptions: StartOptions): Promise<Start<Tx>> => {
     const [cause, tie] = [causeAround(), (job as { [PARENT]?: Tie } | undefined)?.[PARENT]]
-    refuseWhenExists(name, job?.key, startOptions?.whenExists)
+    naming.freshKeys?.refuseWhenExists(job?.key, startOptions?.whenExists)
     const wanted = await toStore(wantedOf(job, startOptions?.whenExists === 'latest'))
     refuseOwnJob(wanted.attempt.id, name)
     if (isRefund) causeSourceAround()?.startsRefund?.()
@@ -183,7 +183,7 @@ export function defineKind<Tx, Payload, Result>(
   }
   const callName = `${name}.start`
   const startOutside = async (job: Job<Payload>, startOptions: StartOptions, ended?: WorkInTransaction) => {
-    refuseRepeatable(name, job?.key, 'add')
+    naming.freshKeys?.refuseRepeatable(job?.key, 'add')
     const start = await prepared(job, startOptions)
     if (ended !== undefined) await admitLateCall(ended, callName)
     const started = await startAlone(start)
@@ -218,15 +218,15 @@ export function defineKind<Tx, Payload, Result>(
       }
     },
     start(job, startOptions = {}) {
-      const work = workInTransaction()
-      if (work === undefined || work.origin?.store !== engine.flow.origin?.store) return startOutside(job, startOptions)
+      const work = workInOwnStore(engine)
+      if (work === undefined) return startOutside(job, startOptions)
       if (!work.open) return startOutside(job, startOptions, work)
       return join(prepared(job, startOptions), work)
     },
     async startIn(given, job, startOptions = {}) {
       const tx = handleOf(engine, given)
       const work = workInTransaction()
-      if (work?.open !== true) refuseRepeatable(name, job?.key, 'add')
+      if (work?.open !== true) naming.freshKeys?.refuseRepeatable(job?.key, 'add')
       // The caller may change its objects once this call has returned. `write` gets an error, unless the savepoint token fails first.
       const preparing = prepared(job, startOptions)
       preparing.catch(() => {})
@@ -247,11 +247,10 @@ export function defineKind<Tx, Payload, Result>(
       return started
     },
     startMany(jobs, manyOptions = {}) {
-      const around = workInTransaction()
-      const work = around?.origin?.store === engine.flow.origin?.store ? around : undefined
+      const work = workInOwnStore(engine)
       const open = work?.open === true ? work : undefined
       const unguarded: typeof prepared = async (job, startOptions) => {
-        refuseRepeatable(name, job?.key, 'startMany')
+        naming.freshKeys?.refuseRepeatable(job?.key, 'startMany')
         return await prepared(job, startOptions)
       }
       const starter = {
@@ -279,7 +278,7 @@ export function defineKind<Tx, Payload, Result>(
       const handle = (op: LiveOp<Tx>) =>
         schema === undefined ? handler(op, withIdsAsText(job.payload)) : callWithStored(engine, handler, op, settings)
       const flow = async (call?: Call) => {
-        refuseRepeatable(name, job?.key, 'run')
+        naming.freshKeys?.refuseRepeatable(job?.key, 'run')
         const wanted = await toStore(wantedOf(job))
         return await runWanted<Tx, never, never>(
           engine,

@@ -11,7 +11,7 @@ import { inOwnWords } from '../../../shared/error-name.ts'
 import type { ObjectIdLike } from '../../../shared/object-id.ts'
 import { describe, refuseUnknownOptions } from '../../../shared/options.ts'
 import { type ScopeInput, scopePart, scopeParts } from '../../operation/identity.ts'
-import { freshKey } from './fresh-key.ts'
+import { FreshKeys } from './fresh-key.ts'
 
 /** An integer is the same key as its decimal digits, and an ObjectId as its hex digits. */
 export type JobKey = string | number | bigint | ObjectIdLike
@@ -41,14 +41,16 @@ export interface NamingOptions<Payload> {
    * @remarks
    * Kinds with the same `exactScope` share their keys, so `cancel`, `status` and the signals of either kind reach the job. A signal
    * follows the `encryption` and `whenUnused` of the job's own kind, and throws if the same `once` has not defined that kind. Limits and
-   * pauses apply to each kind by itself. With a function, name a job by `{ scope, key }`. A schedule, a listener and `accept` name their
-   * jobs themselves, and ignore `key`, `scope` and `exactScope`.
+   * pauses apply to each kind by itself. With a function, name a job by `{ scope, key }`. `once.schedule`, a listener and `accept` name
+   * their jobs themselves, and ignore `key`, `scope` and `exactScope`.
    */
   readonly exactScope?: ScopeInput | ((payload: Payload) => ScopeInput) | undefined
 }
 
 export class Naming {
   readonly options: NamingOptions<unknown>
+  /** Undefined if the kind has the option `key`. */
+  readonly freshKeys: FreshKeys | undefined
   readonly #kind: string
 
   /** @throws {TypeError} */
@@ -58,6 +60,7 @@ export class Naming {
     if (exactScope !== undefined && typeof exactScope !== 'function') scopeParts(exactScope)
     this.#kind = kind
     this.options = { key, scope, exactScope }
+    this.freshKeys = key === undefined ? new FreshKeys(kind) : undefined
   }
 
   /** Whether the scope depends on the payload. */
@@ -69,7 +72,7 @@ export class Naming {
     const { key, scope, exactScope } = this.options
     if (payload === undefined) throw this.#mistake('needs a payload; pass null if it has none')
     return this.#named(
-      key === undefined ? freshKey() : key(payload),
+      this.freshKeys?.next() ?? key?.(payload),
       typeof exactScope === 'function' ? exactScope(payload) : scope?.(payload),
     )
   }

@@ -9,7 +9,7 @@ import { describe } from '../../../shared/options.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { identify, type ScopeInput } from '../../operation/identity.ts'
 import { writeJoined } from '../../operation/optional-store-methods.ts'
-import { admitLateCall, joinedOf, workInTransaction } from '../../transaction/current-work.ts'
+import { admitLateCall, joinedOf, workInOwnStore } from '../../transaction/current-work.ts'
 import type { KindLimit } from '../kind-options/limit.ts'
 import { checkedScopeLimit, type ScopeLimit, tenantLimitOf } from '../kind-options/rate.ts'
 import type { Naming } from '../naming/naming.ts'
@@ -54,8 +54,7 @@ export function tenantsOf<Tx>({ engine, wake, kind, naming }: OfKind<Tx>, ofKind
   }
   return {
     setLimit(tenant, limit) {
-      const around = workInTransaction()
-      const own = around?.origin?.store === engine.flow.origin?.store ? around : undefined
+      const own = workInOwnStore(engine)
       const work = own?.open === true ? own : undefined
       const call = async (turn?: Promise<unknown>): Promise<void> => {
         const write = writerOf(tenant, limit)

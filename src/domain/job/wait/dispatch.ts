@@ -10,7 +10,13 @@ import { refuseUnknownOptions } from '../../../shared/options.ts'
 import { identify } from '../../operation/identity.ts'
 import { handleOf } from '../../operation/in-callers-transaction.ts'
 import { withSavepointToken } from '../../operation/optional-store-methods.ts'
-import { admitLateCall, joinedOf, refuseOwnClaim, workInTransaction } from '../../transaction/current-work.ts'
+import {
+  admitLateCall,
+  joinedOf,
+  refuseOwnClaim,
+  workInOwnStore,
+  workInTransaction,
+} from '../../transaction/current-work.ts'
 import type { JobReference } from '../naming/naming.ts'
 import type { Refunds } from '../options.ts'
 import { encodeSignal, isStored, type Sending, type SignalAnswer } from '../step/signal-value-and-answers.ts'
@@ -45,8 +51,7 @@ export class Dispatch<Tx> {
   /** In the guarded transaction around the caller, or else by itself. */
   joining(): Promise<SignalAnswer> {
     const { engine } = this.#through
-    const around = workInTransaction()
-    const own = around?.origin?.store === engine.flow.origin?.store ? around : undefined
+    const own = workInOwnStore(engine)
     const work = own?.open === true ? own : undefined
     const change = { name: this.#where, isMade: isStored, afterCommit: this.#wake }
     const call = async (turn?: Promise<unknown>) => {

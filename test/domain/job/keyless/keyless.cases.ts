@@ -166,6 +166,31 @@ export function keylessCases(open: () => Shop): void {
     expect(await mails.start({ ...own, payload: { to: 'bob' } }, { whenExists: 'replace' })).toBe('replaced')
   })
 
+  test('the fresh key of a job is an ordinary key for other kinds', async () => {
+    const shop = open()
+    const mails = mailsOf(shop)
+    const define = (name: string, more: object) =>
+      shop.once.define(`${name}-${shop.name.key}`, { handler: (_op: Op, _mail: Mail) => shop.apply(name), ...more })
+    const receipts = define('receipt', { key: ({ to }: Mail) => to })
+    const exports = define('export', {
+      async handler(op: Op) {
+        await receipts.add({ to: op.key })
+        await mails.start({ scope: mails.name, key: op.key, payload: ANN })
+        await op.sleep('nap', 60_000)
+      },
+    })
+    const job = exports.job(ANN)
+    await exports.start(job)
+    await workOn(shop, exports)
+    await later(shop)
+    await workOn(shop, exports)
+    expect(await exports.outcomes([job.key])).toMatchObject([{ state: 'succeeded' }])
+    await workOn(shop, receipts, mails)
+    expect(shop.done.sort()).toEqual(['ann', 'receipt'])
+    expect(await receipts.add({ to: exports.job(ANN).key }, { whenExists: 'latest' })).toBe('started')
+    expect(await receipts.startMany([receipts.job({ to: exports.job(ANN).key })])).toMatchObject({ started: 1 })
+  })
+
   test.for([false, true])('children keep their keys in each attempt of their parent (scope: %s)', async (hasScope) => {
     const shop = open()
     const mails = mailsOf(shop, hasScope ? { scope: ({ to }: Mail) => to } : {})
