@@ -96,8 +96,6 @@ create table :schema.operation (
   compensates_early boolean,
   -- While the job is due, claims count it as so much older. Null without a head start of its own.
   head_start_ms bigint,
-  -- true: it has taken a turn under the rate of its scope, and needs no further one.
-  is_admitted boolean,
   constraint operation_pkey primary key (id)
 );
 
@@ -115,8 +113,8 @@ create index operation_expiry on :schema.operation (least(expires_at, response_e
 create index operation_line on :schema.operation (kind, kind_version, :schema.job_line(scope, lined_at = due_at), timezone('UTC'::text, due_at)) where lined_at is not null and due_at is not null;
 
 -- From indexes/operation_overtaking.sql
--- why:      finds the jobs that have a head start, or have taken their scope's turn already. Other jobs have no entry in it.
-create index operation_overtaking on :schema.operation (kind, kind_version, :schema.job_line(scope, lined_at is not null), (is_admitted is true), :schema.job_rank(due_at, head_start_ms), timezone('UTC'::text, due_at)) where (head_start_ms is not null or is_admitted) and due_at is not null;
+-- why:      finds the jobs that have a head start, or stand in line for a further attempt. Other jobs have no entry in it.
+create index operation_overtaking on :schema.operation (:schema.job_overtakes_by(head_start_ms, fence > 0 and lined_at = due_at), kind, kind_version, :schema.job_line(scope, lined_at is not null), :schema.job_rank(due_at, head_start_ms), timezone('UTC'::text, due_at)) where (head_start_ms is not null or fence > 0 and lined_at = due_at) and due_at is not null;
 
 -- From indexes/operation_parent.sql
 -- why:      finds the children and refunds of a job. A job that a request has started has no entry in it.

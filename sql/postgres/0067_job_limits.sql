@@ -18,6 +18,4 @@ alter table :schema.control
 
 alter table :schema.operation
   -- While the job is due, claims count it as so much older. Null without a head start of its own.
-  add column head_start_ms bigint,
-  -- true: it has taken a turn under the rate of its scope, and needs no further one.
-  add column is_admitted boolean;
+  add column head_start_ms bigint;

@@ -141,7 +141,7 @@ export class Database {
     const ofScope = `(select max(turn_at) + interval '1 millisecond'
         * coalesce(max(turn_ms), (select scope_turn_ms from ${control} where part = 'kind' and name = job.kind))
       from ${control} where part in ('tenant', 'turn') and name = job.kind || ' ' || ${this.#schema}.job_line(job.scope, true)
-        and job.is_admitted is null and job.kind_version > 0)`
+        and job.fence = 0 and job.kind_version > 0)`
     return this.#run(`select ceil(extract(epoch from greatest(due_at + ${late}, ${ofKind}, ${ofScope})) * 1000)::float8 as "dueAtMs",
       lease_until is not null as "isLeased", waits_until is not distinct from due_at as waits, failures,
       coalesce(waits_until = due_at and waits_for like '%#signal', false) as "waitsForSignal"

@@ -38,7 +38,7 @@ export function allowanceAfterRival(limit: ClaimLimit, nextInMs: number, running
   return allowance(limit, nextInMs + RIVAL_MS, running + 1)
 }
 
-/** `nextInMs` for a claim whose rate is faster than the one that has set the turn. A deploy would otherwise wait up to a day. */
+/** `nextInMs` for a claim whose rate is faster than the one that has set the turn. A deploy would otherwise wait for a slow turn. */
 export function afterFasterRate({ everyMs }: ClaimLimit, nextInMs: number, formerMs = 0, heldMs = 0): number {
   return formerMs > everyMs && nextInMs > TURN_TAKEN_MS ? Math.max(nextInMs - formerMs + everyMs, heldMs) : nextInMs
 }

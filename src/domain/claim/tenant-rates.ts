@@ -1,8 +1,8 @@
 /**
  * Rules for the rate of one scope. The function `job_next_turns` has the same ones for PostgreSQL.
  *
- * A scope stores its last turn and not its next one, so a new rate holds at once, whether it is faster or slower. A job takes one turn,
- * and is then *admitted*. Otherwise a retry, a call in doubt or a compensation would wait a day under a slow rate.
+ * A scope stores its last turn and not its next one, so a new rate holds at once, whether it is faster or slower. Only the first claim
+ * of a job takes a turn. Otherwise a retry, a call in doubt or a compensation would wait a day under a slow rate.
  *
  * @module
  */
@@ -24,12 +24,13 @@ export interface ScopeRate {
 interface RatedJob {
   readonly scope: string
   readonly version: number
-  readonly isAdmitted?: boolean | undefined
+  /** Above 0 if the job has begun, also by `kind.run` or before its scope had a rate. */
+  readonly fence: number | bigint
 }
 
 /** A cancelled job has its version negated, and only compensates. */
-export function needsTurn({ version, isAdmitted }: Omit<RatedJob, 'scope'>): boolean {
-  return version > 0 && isAdmitted !== true
+export function needsTurn({ version, fence }: Omit<RatedJob, 'scope'>): boolean {
+  return version > 0 && Number(fence) === 0
 }
 
 /** Negative if the turn has come. */

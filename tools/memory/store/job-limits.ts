@@ -142,14 +142,13 @@ export class MemoryLimits implements KindControls {
     return (hasRival ? allowanceAfterRival : allowance)(limit, this.#nextInMs(limit, nowMs), row.running.length)
   }
 
+  /** @param job - As it was before the claim. */
   use(limit: ClaimLimit, job: JobRow, nowMs: number): void {
     const { id, scope } = job
     const row = this.#stored(limit, 1, nowMs)
     const rate = limitOfScope(row, scope)
-    if (limit.perScope !== undefined && rate.everyMs !== undefined && needsTurn(job)) {
+    if (limit.perScope !== undefined && rate.everyMs !== undefined && needsTurn(job))
       row.turnsAtMs = (row.turnsAtMs ?? new Map<string, number>()).set(scope, lastTurnAfter(rate, 1, nowMs))
-      this.#table.put({ ...job, isAdmitted: true })
-    }
     row.running = (limit.concurrency ?? limit.perScope) === undefined ? [] : [...(row.running ?? []), id]
     row.lastScope = scope
   }

@@ -37,8 +37,6 @@ export interface JobRow
   readonly createdAtMs: number
   readonly leaseUntilMs: number | null
   readonly dueAtMs: number | null
-  /** It has taken a turn under the rate of its scope. */
-  readonly isAdmitted?: boolean | undefined
   readonly excused?: number | undefined
   readonly waitingSinceMs?: number | null | undefined
   readonly waits?: { readonly end: string; readonly untilMs: number } | undefined
@@ -332,7 +330,6 @@ export function recordOf(job: JobRow, nowMs: number): JobRecord {
     compensatesEarly: _compensatesEarly,
     headStartMs: _headStartMs,
     delayMaxMs: _delayMaxMs,
-    isAdmitted: _isAdmitted,
     waits: _waits,
     alertedFence: _alertedFence,
     signals = 0,

@@ -14,14 +14,15 @@ export interface Rate {
    *
    * @remarks
    * Turns are 1,060 / `perSecond` milliseconds apart. Under the rate of a kind, each repeat of a call takes one, and so do retries and
-   * jobs that continue after a wait. Under that of a scope, each job takes one.
+   * jobs that continue after a wait. Under that of a scope, each job takes one, so only that rate may be slower than one turn
+   * in 100 seconds.
    */
   readonly perSecond?: number | undefined
   /** The same for a minute; 1 to 600_000. */
   readonly perMinute?: number | undefined
-  /** The same for an hour; 1 to 36_000_000. */
+  /** The same for an hour; 36 to 36_000_000, and from 1 for a scope. */
   readonly perHour?: number | undefined
-  /** The same for 24 hours; 1 to 864_000_000. */
+  /** The same for 24 hours; 864 to 864_000_000, and from 1 for a scope. */
   readonly perDay?: number | undefined
 }
 
@@ -38,15 +39,23 @@ export const RATES: readonly (keyof Rate)[] = ['perSecond', 'perMinute', 'perHou
 /** Added to each period. Without it, each delayed call would exceed the provider's count. */
 const MARGIN_MS = 60
 
+/** The repeat of a call waits for a turn of its kind's rate. Under a slower one, its provider could forget the key meanwhile. */
+const TURN_OF_KIND_SECONDS_MAX = 100
+
 /** Returns only the rate of a limit. @throws {TypeError} */
-export function checkedRate(name: string, limit: Rate): Rate {
+export function checkedRate(name: string, limit: Rate, of: 'kind' | 'scope' = 'kind'): Rate {
   const [unit, other] = RATES.filter((one) => limit[one] !== undefined)
   if (unit === undefined) return {}
   if (other !== undefined) throw new TypeError(`${name} takes one rate, but has ${unit} and ${other}`)
-  const [count, min, max] = [limit[unit], unit === 'perSecond' ? 0.01 : 1, 10_000 * SECONDS[unit]]
+  const minOfScope = unit === 'perSecond' ? 0.01 : 1
+  const min = of === 'scope' ? minOfScope : Math.max(minOfScope, SECONDS[unit] / TURN_OF_KIND_SECONDS_MAX)
+  const [count, max] = [limit[unit], 10_000 * SECONDS[unit]]
   if (typeof count === 'number' && count >= min && count <= max) return { [unit]: count }
-  const hint =
-    unit === 'perSecond' && Number(count) > 0 && Number(count) < min ? '. For a slower rate, use perHour or perDay' : ''
+  const cure =
+    of === 'scope'
+      ? '. For a slower rate, use perHour or perDay, down to perDay: 1'
+      : '. Put a slower rate into perScope, such as perScope: { perDay: 1 }, where retries and refunds wait for no turn'
+  const hint = Number(count) > 0 && Number(count) < min ? cure : ''
   throw new TypeError(`${name}.${unit} takes a number from ${min} to ${max}, got ${describe(count)}${hint}`)
 }
 
@@ -54,7 +63,7 @@ export function checkedRate(name: string, limit: Rate): Rate {
 export function checkedScopeLimit(name: string, limit: ScopeLimit): ScopeLimit {
   refuseUnknownOptions(name, limit, ['concurrency', ...RATES])
   integerOption(`${name}.concurrency`, limit.concurrency, { min: 1, max: CONCURRENCY_MAX, default: 1 })
-  return { ...checkedRate(name, limit), concurrency: limit.concurrency }
+  return { ...checkedRate(name, limit, 'scope'), concurrency: limit.concurrency }
 }
 
 /** 0 without a rate. */

@@ -2,6 +2,7 @@ import pg from 'pg'
 import postgresDriver from 'postgres'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
+import { JOBS } from '../../../../src/adapters/stores/mongodb/job/documents.ts'
 import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { postgresJs } from '../../../../src/adapters/stores/postgres-js/index.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
@@ -47,6 +48,31 @@ describe('postgres, guarded and encrypted', () => {
     const { rows } = await claim(1)
     expect([rows.length, rows[0].payload]).toEqual([6, expect.stringContaining('urgent')])
   })
+
+  test('a claim reads few rows to find a job that has begun behind the backlog of a slow rate', async () => {
+    const shop = new StoreShop(postgres(pool))
+    const mails = mailerOf(shop, { limit: { perScope: { perDay: 1 } } })
+    await addBacklog(mails, {}, 600)
+    await workOn(shop, mails)
+    await mails.add({ id: 'begun' })
+    await pool.query(`update effectively_once.operation set fence = 1 where kind = $1 and payload like '%begun%'`, [
+      mails.name,
+    ])
+    const client = await pool.connect()
+    onTestFinished(() => client.release(true))
+    const fetched = `select pg_stat_get_xact_tuples_fetched(indexrelid) as count from pg_index
+      where indrelid = 'effectively_once.operation'::regclass`
+    const rowsRead = async () => (await client.query(fetched)).rows.reduce((sum, { count }) => sum + Number(count), 0)
+    await client.query('begin')
+    const before = await rowsRead()
+    const { rows } = await client.query(
+      `select (r_job).payload from effectively_once.job_claim($1, '{1}', '{60000}', '{10}', '{false}', 1, 0, 0, false,
+        '-infinity', 'infinity', null, '{1}', $1, '{0,86400060}', '{null}', '{5}') where (r_job).id is not null`,
+      [[mails.name]],
+    )
+    expect(rows).toEqual([{ payload: expect.stringContaining('begun') }])
+    expect((await rowsRead()) - before).toBeLessThan(300)
+  })
 })
 
 describe('postgres.js', () => {
@@ -88,7 +114,42 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
     await database.db.command({ profile: 2 })
     for (let claims = 0; claims < 3; claims++) await shop.store.jobs.claimDue(kinds, 1)
     await database.db.command({ profile: 0 })
-    const filter = { ts: { $gte: since }, 'command.hint': { $in: ['headStart', 'line', 'admitted'] } }
+    const filter = { ts: { $gte: since }, 'command.hint': { $in: ['headStart', 'line', 'begun'] } }
+    const reads = await database.db.collection('system.profile').find(filter).toArray()
+    expect(Math.max(...reads.map(({ keysExamined }) => keysExamined))).toSatisfy(
+      (keys: number) => keys > 0 && keys < 100,
+    )
+  })
+
+  test('a claim reads few of many jobs that have begun', async () => {
+    const shop = open()
+    const mails = mailerOf(shop, { limit: { perScope: { perDay: 1 } } })
+    await addBacklog(mails, {}, 300)
+    await workOn(shop, mails)
+    await mails.startMany(Array.from({ length: 300 }, (_, n) => mails.job({ id: `begun-${n}` })))
+    const begun = { 'job.kind': mails.name, 'job.payload': /begun/ }
+    await database.db.collection(JOBS.name).updateMany(begun, { $set: { 'job.fence': 1 } })
+    const limit = {
+      name: mails.name,
+      everyMs: 0,
+      scopeEveryMs: 86_400_060,
+      concurrency: undefined,
+      perScope: 5,
+      versions: [1, -1],
+    }
+    const kinds = limit.versions.map((version) => ({
+      kind: mails.name,
+      version,
+      leaseMs: 600_000,
+      claimsMax: 10,
+      limit,
+    }))
+    const since = new Date()
+    await database.db.command({ profile: 2 })
+    const { claimed } = await shop.store.jobs.claimDue(kinds, 1)
+    await database.db.command({ profile: 0 })
+    expect(claimed).toMatchObject([{ fence: 2n }])
+    const filter = { ts: { $gte: since }, 'command.hint': 'begun' }
     const reads = await database.db.collection('system.profile').find(filter).toArray()
     expect(Math.max(...reads.map(({ keysExamined }) => keysExamined))).toSatisfy(
       (keys: number) => keys > 0 && keys < 100,

@@ -24,8 +24,11 @@ test.for<[object, string]>([
 })
 
 test.for<[object, string]>([
-  [{ perSecond: 1 / 86_400 }, 'use perHour or perDay'],
-  [{ perDay: 0.5 }, 'perDay takes a number from 1'],
+  [{ perScope: { perSecond: 1 / 86_400 } }, 'use perHour or perDay'],
+  [{ perScope: { perDay: 0.5 } }, 'perDay takes a number from 1'],
+  [{ perSecond: 1 / 86_400 }, 'Put a slower rate into perScope'],
+  [{ perDay: 863 }, 'Put a slower rate into perScope'],
+  [{ name: 'provider', perHour: 35 }, 'perHour takes a number from 36'],
   [{ perSecond: 1, perDay: 1 }, 'one rate'],
   [{ perScope: { perWeek: 1 } }, 'perWeek'],
   [{ perScope: { concurrency: 0 } }, 'perScope.concurrency'],

@@ -5,6 +5,7 @@ import { rejected } from '../../../../src/index.ts'
 import { passTime } from '../../../../tools/testing/index.ts'
 import { ACT, DOWN } from '../cancel/cancel.cases.ts'
 import { workOn } from '../family/family.cases.ts'
+import { sendingKey } from '../sending-key.ts'
 import { addBacklog, type Mail, type Mailer, mailerOf, type Op, type StoreShop } from './mailer.ts'
 
 const DAY = { days: 1, minutes: 1 }
@@ -68,6 +69,75 @@ export function tenantCases(open: () => StoreShop): void {
     expect(shop.done).toEqual(['released first', 'released cancelled'])
   })
 
+  test.for<[string, object | undefined]>([
+    ['with perScope', { perScope: 4 }],
+    ['without a limit', undefined],
+  ])('jobs that a kind %s has begun need no turn of a later rate, also behind a backlog', async ([, limit]) => {
+    const shop = open()
+    const handler = async (op: Op, { id }: Mail) => {
+      await op.sleep('rest', { minutes: 1 })
+      shop.apply(id)
+    }
+    const before = tenantMailer(shop, 4, { handler, limit })
+    for (const id of ['a', 'b', 'c']) await before.add({ id, tenant: 'acme' }, { headStartMs: id === 'c' ? 1 : 0 })
+    await workOn(shop, before)
+    const mails = tenantMailer(shop, 4, { handler })
+    await add(mails, 'acme', 60)
+    await mails.setLimit('acme', { perDay: 1 })
+    await passTime(shop.once, { minutes: 2 })
+    await workOn(shop, mails)
+    expect(shop.done.sort()).toEqual(['a', 'b', 'c'])
+  })
+
+  test('a job that stands in line for its next attempt when a rate is set needs no turn', async () => {
+    const shop = open()
+    const handler = (op: Op, { id }: Mail) => op.sleep('rest', { minutes: 1 }).then(() => shop.apply(id))
+    const mails = tenantMailer(shop, 1, { handler })
+    await add(mails, 'acme', 3)
+    await workOn(shop, mails)
+    await passTime(shop.once, { minutes: 2 })
+    const limit = { name: mails.name, everyMs: 0, concurrency: undefined, perScope: 1, versions: [1] }
+    await shop.store.jobs.claimDue([{ kind: mails.name, version: 1, leaseMs: 600_000, claimsMax: 10, limit }], 0)
+    await mails.setLimit('acme', { perDay: 1 })
+    await workOn(shop, mails)
+    expect(shop.done).toHaveLength(3)
+  })
+
+  test('calls that kind.run has left in doubt are repeated without a turn', async () => {
+    const shop = open()
+    let isDown = true
+    const handler = (op: Op, { id }: Mail) =>
+      op.effect('charge', {
+        request: { id },
+        delivery: 'keyed',
+        provider: 'stripeV1',
+        patienceMs: 0,
+        call: sendingKey(() => (isDown ? Promise.reject(DOWN) : shop.apply(id))),
+      })
+    const mails = mailerOf(shop, { handler, limit: { perScope: { perDay: 1 } } })
+    for (const id of ['a', 'b', 'c']) await expect(mails.run(mails.job({ id }))).rejects.toThrow()
+    isDown = false
+    await passTime(shop.once, { minutes: 10 })
+    await workOn(shop, mails)
+    expect(shop.done.sort()).toEqual(['a', 'b', 'c'])
+  })
+
+  test('without a rate, a job that has begun keeps its place in the line', async () => {
+    const shop = open()
+    const handler = async (op: Op, { id, text }: Mail) => {
+      if (id === 'begun') await op.sleep('rest', { minutes: 1 })
+      shop.apply(text ?? id)
+    }
+    const mails = mailerOf(shop, { handler, limit: { perScope: 1 } })
+    await mails.add({ id: 'begun' })
+    await workOn(shop, mails)
+    await addBacklog(mails, {}, 2)
+    await passTime(shop.once, { minutes: 2 })
+    await mails.add({ id: 'young' })
+    await workOn(shop, mails)
+    expect(shop.done).toEqual(['old', 'old', 'begun', 'young'])
+  })
+
   test('a new rate holds for the jobs that wait, and commits or rolls back with its transaction', async () => {
     const shop = open()
     const mails = tenantMailer(shop, { perDay: 1 })
@@ -122,23 +192,23 @@ export function tenantCases(open: () => StoreShop): void {
     )
   })
 
-  test.for<[string, object]>([
-    ['kind', { perDay: 1 }],
-    ['scope', { perScope: { perDay: 1 } }],
-  ])('passTime lets a running worker take each turn of the rate of a %s', async ([, limit]) => {
+  test.for<[string, object, { seconds: number } | { hours: number }]>([
+    ['kind', { perHour: 36 }, { seconds: 250 }],
+    ['scope', { perScope: { perDay: 1 } }, { hours: 49 }],
+  ])('passTime lets a running worker take each turn of the rate of a %s', async ([, limit, time]) => {
     const shop = open()
     const mails = mailerOf(shop, { limit })
     await addBacklog(mails, {}, 5)
     const worker = shop.once.worker({ kinds: [mails] })
     await worker.start()
     onTestFinished(() => worker.stop())
-    await passTime(shop.once, { days: 2, hours: 1 })
+    await passTime(shop.once, time)
     expect(shop.done).toHaveLength(3)
   })
 
   test('a deploy with a faster rate does not wait for the turn of the slow one', async () => {
     const shop = open()
-    const mails = mailerOf(shop, { limit: { perDay: 1 } })
+    const mails = mailerOf(shop, { limit: { perHour: 36 } })
     await addBacklog(mails, {}, 3)
     await workOn(shop, mails)
     expect(shop.done).toHaveLength(1)

@@ -53,8 +53,6 @@ export interface JobFields {
   /** Its scope while it stands in line (./turns.ts), and empty while it waits for its time. Absent without `limit.perScope`. */
   readonly line?: string | undefined
   readonly headStartMs?: number | undefined
-  /** It has taken a turn under the rate of its scope. */
-  readonly isAdmitted?: true | undefined
   /** When the newest step was added. */
   readonly steppedAt: Date | null
   /** Ids of steps whose transaction has passed the fence, and may not have ended (./steps.ts). */
@@ -95,8 +93,8 @@ const HAS_LINE = { 'job.line': { $type: 'string' }, 'job.dueAt': { $type: 'date'
 /** A query needs this filter to use the index `headStart`. */
 export const HAS_HEAD_START = { 'job.headStartMs': { $gt: 0 }, 'job.dueAt': { $type: 'date' } } as const
 
-/** With that of `line`, the filter of the index `admitted`. */
-export const IS_ADMITTED = { 'job.isAdmitted': true } as const
+/** A query needs this filter to use the index `begun`, which has only the jobs that stand in line for a further attempt. */
+export const HAS_BEGUN = { 'job.fence': { $gt: 0 } } as const
 
 /** The branches of an `$or`. */
 export const HAS_FAILED = [{ 'job.failures': { $gt: 0 } }, { 'job.claims': { $gt: 2 } }] as const
@@ -117,9 +115,9 @@ export const JOBS: CollectionDeclaration<OperationDocument<JobFields>> = {
     },
     // The further field only makes its key differ from that of `line`.
     {
-      name: 'admitted',
-      key: { 'job.kind': 1, 'job.version': 1, 'job.line': 1, 'job.dueAt': 1, 'job.isAdmitted': 1 },
-      partialFilterExpression: { ...HAS_LINE, ...IS_ADMITTED },
+      name: 'begun',
+      key: { 'job.kind': 1, 'job.version': 1, 'job.line': 1, 'job.dueAt': 1, 'job.fence': 1 },
+      partialFilterExpression: { ...HAS_DUE_TIME, 'job.line': { $gt: '' }, ...HAS_BEGUN },
     },
     {
       name: 'headStart',

@@ -236,9 +236,7 @@ export class MongoDueJobs {
       const paid = await use.tenants.pay(allowed.filter((job) => useOf(job) === use))
       allowed = allowed.filter((job) => useOf(job) !== use || paid.includes(job))
     }
-    const ends = await Promise.allSettled(
-      allowed.map((job) => this.#take(job, kinds, useOf(job)?.tenants.hasPaid(job), spared)),
-    )
+    const ends = await Promise.allSettled(allowed.map((job) => this.#take(job, kinds, spared)))
     for (const end of ends) if (end.status === 'fulfilled' && end.value !== undefined) taken.push(end.value)
     for (const end of ends) if (end.status === 'rejected') throw end.reason
     for (const use of uses) await use.keepOnly(taken.filter((job) => 'lease' in job).map(({ id }) => id))
@@ -247,7 +245,6 @@ export class MongoDueJobs {
   async #take(
     found: ReadJob,
     kinds: readonly ClaimableKind[],
-    isAdmitted: boolean | undefined,
     spared?: string[],
   ): Promise<DueJob | JobRecord | undefined> {
     const job = runRecordOf(found)
@@ -259,7 +256,7 @@ export class MongoDueJobs {
       return undefined
     }
     const lease = { id: job.id, token: randomUUID(), fence: job.fence + 1n }
-    const answer = await this.#leases.take(found, lease.token, leaseMs, claimsMax, isAdmitted)
+    const answer = await this.#leases.take(found, lease.token, leaseMs, claimsMax)
     if (answer === 'locked' || answer === 'committing') this.#remember(job.id)
     if (answer === 'parked') return { ...job, state: 'parked', reason: 'claims', dueInMs: null }
     if (answer !== 'claimed') return undefined

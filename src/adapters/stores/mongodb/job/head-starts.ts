@@ -26,7 +26,7 @@ export interface QueuedJob {
   readonly line?: string | undefined
   readonly dueAt: Date
   readonly headStartMs?: number | undefined
-  readonly isAdmitted?: true | undefined
+  readonly fence: number
 }
 
 export const QUEUED_JOB: Document = {
@@ -36,7 +36,7 @@ export const QUEUED_JOB: Document = {
   line: '$job.line',
   dueAt: '$job.dueAt',
   headStartMs: '$job.headStartMs',
-  isAdmitted: '$job.isAdmitted',
+  fence: '$job.fence',
 }
 
 export async function hasHeadStarts(database: MongoDatabase): Promise<boolean> {

@@ -122,10 +122,10 @@ export class TenantUse {
         ([scope, own]) => this.#store(scope, [...(this.#paid.get(scope) ?? []), ...own.map(({ _id }) => _id)]),
       ),
     )
-    return jobs.filter((job) => !unpaid.includes(job) || this.hasPaid(job))
+    return jobs.filter((job) => !unpaid.includes(job) || this.#hasPaid(job))
   }
 
-  hasPaid({ _id, scope }: Pick<JobDocument, '_id' | 'scope'>): boolean {
+  #hasPaid({ _id, scope }: Pick<JobDocument, '_id' | 'scope'>): boolean {
     return this.#paid.get(scope)?.includes(_id) === true
   }
 

@@ -14,7 +14,7 @@ import { countByScope, inTurns } from '../../../../domain/claim/turns.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import type { Document } from '../driver-types.ts'
 import { unlessExpired } from './document-access.ts'
-import { IS_ADMITTED, JOBS } from './documents.ts'
+import { HAS_BEGUN, JOBS } from './documents.ts'
 import { type MongoHeadStarts, QUEUED_JOB, type QueuedJob } from './head-starts.ts'
 import { heldScopes } from './holds.ts'
 import type { LimitUse } from './limits.ts'
@@ -77,7 +77,7 @@ export class MongoTurns {
     heads.push(...(await this.#headStarts.due(kinds, scopes, count, now, { ...mayBegin, ...this.#unlocked })))
     if (tenants.waiting.size > 0) {
       const cancelled = kinds.filter(({ version }) => version < 0)
-      heads.push(...(await this.#heads(kinds, 'admitted', use, count, closed, { ...mayBegin, ...IS_ADMITTED })).heads)
+      heads.push(...(await this.#heads(kinds, 'begun', use, count, closed, { ...mayBegin, ...HAS_BEGUN })).heads)
       if (cancelled.length > 0)
         heads.push(...(await this.#heads(cancelled, 'line', use, count, closed, mayBegin)).heads)
     }
@@ -90,7 +90,7 @@ export class MongoTurns {
   /** The oldest jobs of the next `count` scopes outside `$nin`. It notes the scopes that wait for their rate, and passes them. */
   async #heads(
     kinds: readonly ClaimableKind[],
-    hint: 'line' | 'admitted',
+    hint: 'line' | 'begun',
     { control: { now, lastScope = '' }, tenants }: LimitUse,
     count: number,
     $nin: readonly string[],
@@ -155,7 +155,7 @@ export class MongoTurns {
   /** @param limit - 0 for all. */
   #find(
     kinds: readonly ClaimableKind[],
-    hint: 'due' | 'line' | 'admitted',
+    hint: 'due' | 'line' | 'begun',
     limit: number,
     dueAt: Document,
     line?: Document,

@@ -83,7 +83,7 @@ begin
     select pg_catalog.array_agg(r_id), pg_catalog.array_agg(place), pg_catalog.array_agg(r_rank), pg_catalog.array_agg(r_behind)
     into v_early_ids, v_early_places, v_early_ranks, v_early_behind
     from unnest(p_kind, p_version) with ordinality as sent (kind, version, place)
-    cross join lateral :schema.job_overtaking(sent.kind, sent.version, 0, false, v_among + 1, p_floor, v_now)
+    cross join lateral :schema.job_overtaking(sent.kind, sent.version, 0, 1, v_among + 1, p_floor, v_now)
     where p_per_scope[p_limit_of[place]] is null;
   end if;
   for v_of in 1 .. coalesce(pg_catalog.cardinality(p_limited), 0) loop
@@ -198,8 +198,7 @@ begin
     else
       v_until := pg_catalog.clock_timestamp() + r_lease_ms * interval '1 millisecond';
       update :schema.operation job set state = 'processing', token = pg_catalog.gen_random_uuid(), fence = job.fence + 1,
-          claims = job.claims + 1, lease_until = v_until, due_at = v_until, resolved = null,
-          is_admitted = job.is_admitted or nullif(v_candidate.turn_ms is not null, false)
+          claims = job.claims + 1, lease_until = v_until, due_at = v_until, resolved = null
         where job.id = v_candidate.id returning job.* into r_job;
       -- `lastTurnAfter` of src/domain/claim/tenant-rates.ts.
       if v_candidate.turn_ms is not null then
@@ -227,7 +226,7 @@ begin
       select least(v_now, pg_catalog.min(least(r_rank, v_since[p_limit_of[place]]) - coalesce(p_head_start_ms[place], 0) * interval '1 millisecond'))
       into v_ahead_until
       from unnest(p_kind, p_version) with ordinality as sent (kind, version, place)
-      left join lateral :schema.job_overtaking(sent.kind, sent.version, 0, false, 1, p_floor, v_now) on true
+      left join lateral :schema.job_overtaking(sent.kind, sent.version, 0, 1, 1, p_floor, v_now) on true
       where v_room[p_limit_of[place]] is distinct from 0;
     end if;
     return query

@@ -110,7 +110,7 @@ declare
 begin
   if :schema.job_has_overtaking(p_floor) then
     v_early := array(
-      select r_row from :schema.job_overtaking(p_kind, p_version, 0, false, p_limit, p_floor, v_now)
+      select r_row from :schema.job_overtaking(p_kind, p_version, 0, 1, p_limit, p_floor, v_now)
       where r_rank < (
         select due_at from :schema.operation
         where kind = p_kind and kind_version = p_version and due_at between p_floor and v_now order by due_at limit 1));

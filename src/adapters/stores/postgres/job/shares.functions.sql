@@ -38,7 +38,7 @@ begin
         where job.kind = p_kind[place] and job.kind_version = p_version[place] and job.due_at between p_floor and p_now
         order by job.due_at limit 1
       ), case when (select :schema.job_has_overtaking(p_floor))
-        then (select r_rank from :schema.job_overtaking(p_kind[place], p_version[place], 0, false, 1, p_floor, p_now)) end
+        then (select r_rank from :schema.job_overtaking(p_kind[place], p_version[place], 0, 1, 1, p_floor, p_now)) end
       ) - p_head_start_ms[place] * interval '1 millisecond') as since
     from pg_catalog.unnest(p_places) place
     where p_kind[place] is not null

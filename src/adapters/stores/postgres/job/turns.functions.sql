@@ -79,7 +79,8 @@ begin
   from (
     select head.*, line, case when is_new then turn_ms end as turn_ms
     from (
-      select line, turn, turn_ms, turns, least(p_limit - pg_catalog.cardinality(v_lines) + 1, places) as room
+      select line, turn, turn_ms, turns, least(p_limit - pg_catalog.cardinality(v_lines) + 1, places) as room,
+        turn_ms is not null and p_has_overtaking is not null as seeks_begun
       from unnest(v_lines, v_rooms, v_turn_ms, v_turns) with ordinality as walked (line, places, turn_ms, turns, turn)
     ) free
     cross join lateral (
@@ -89,23 +90,24 @@ begin
         select id, rank, place, is_new, pg_catalog.count(*) filter (where is_new) over (order by rank rows unbounded preceding) as new_jobs
         from pg_catalog.unnest(p_places) place
         cross join lateral (
-          select id, due_at as rank, is_admitted is null and p_version[place] > 0 as is_new
+          select id, due_at as rank, fence = 0 and p_version[place] > 0 as is_new
           from (
-            select job.id, job.due_at, job.head_start_ms, job.is_admitted from :schema.operation job
+            select job.id, job.due_at, job.head_start_ms, job.fence from :schema.operation job
             where job.kind = p_kind[place] and job.kind_version = p_version[place] and job.lined_at is not null and job.due_at is not null
               and :schema.job_line(job.scope, job.lined_at = job.due_at) = line and pg_catalog.timezone('UTC', job.due_at) between v_from and v_to
               and (job.behind is null
                 or (select earlier.lease_until > p_now from :schema.operation earlier where earlier.id = job.behind) is not true)
             order by pg_catalog.timezone('UTC', job.due_at) limit room
           ) oldest
-          where head_start_ms is null and is_admitted is null or not p_has_overtaking
+          where (head_start_ms is not null and p_has_overtaking or fence > 0 and seeks_begun) is not true
           union all
-          select r_id, r_rank, not is_admitted and p_version[place] > 0
-          from pg_catalog.unnest('{false,true}'::boolean[]) is_admitted
+          select r_id, r_rank, r_fence = 0 and p_version[place] > 0
+          from pg_catalog.generate_series(case when p_has_overtaking then 1 else 2 end, case when seeks_begun then 3 else 2 end) part
           -- Each running job may have a newer run that waits for it.
-          cross join lateral :schema.job_overtaking(p_kind[place], p_version[place], line, is_admitted,
+          cross join lateral :schema.job_overtaking(p_kind[place], p_version[place], line, part,
             room + pg_catalog.cardinality(pg_catalog.array_positions(p_taken, line)), p_floor, p_now)
-          where p_has_overtaking and (select earlier.lease_until > p_now from :schema.operation earlier where earlier.id = r_behind) is not true
+          where (p_has_overtaking or seeks_begun)
+            and (select earlier.lease_until > p_now from :schema.operation earlier where earlier.id = r_behind) is not true
         ) first
       ) counted
       where not is_new or new_jobs <= turns
@@ -129,6 +131,7 @@ create or replace function :schema.job_pass_lines(p_name text, p_kind text[], p_
 as $function$
 declare
   v_to timestamp := pg_catalog.timezone('UTC', p_now);
+  v_parts integer[] := case when p_has_overtaking then array[2, 3] else array[3] end;
 begin
   with recursive passed (count, line, turn_at) as (
     select 0, p_first - 1, null::timestamptz
@@ -145,12 +148,14 @@ begin
         order by 1 limit 1
       ) first
       cross join lateral (
-        select p_version[place] < 0 or p_has_overtaking and (
+        select p_version[place] < 0 or p_has_overtaking is not null and (
           select true from :schema.operation
-          where kind = p_kind[place] and kind_version = p_version[place] and (head_start_ms is not null or is_admitted)
-            and due_at is not null and :schema.job_line(scope, lined_at is not null) = first.line and (is_admitted is true) = (select true)
+          where kind = p_kind[place] and kind_version = p_version[place] and (head_start_ms is not null or fence > 0 and lined_at = due_at)
+            and due_at is not null and :schema.job_line(scope, lined_at is not null) = first.line
+            and :schema.job_overtakes_by(head_start_ms, fence > 0 and lined_at = due_at) = any(v_parts)
             and :schema.job_rank(due_at, head_start_ms) <= v_to and pg_catalog.timezone('UTC', due_at) between p_from and v_to
-          order by :schema.job_rank(due_at, head_start_ms) limit 1) as needs_no_turn
+          order by :schema.job_overtakes_by(head_start_ms, fence > 0 and lined_at = due_at), :schema.job_rank(due_at, head_start_ms)
+          limit 1) as needs_no_turn
       ) jobs
     ) next
     cross join lateral (

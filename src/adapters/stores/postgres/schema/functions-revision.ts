@@ -1,5 +1,5 @@
 // Written by `npm run schema`, which raises the revision if the checksum of the functions has changed.
 export const REVISION = {
-  revision: 20,
-  checksum: '10713dd23339ed2bd519de1c2c51aa47b44e8e84e6ede14d44ec1b95ac16057a',
+  revision: 21,
+  checksum: '20121e88a4e1f1790c97ee766074a8575b50ae57b290d095ce190eeae52eee22',
 }
