@@ -14,7 +14,7 @@ import { refuseInvalid } from '../../job/payload/checked-payload.ts'
 import { encodeJob } from '../../job/payload/encode-job.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { hasMissingValue, isScopeMissing, missingInScope } from '../../operation/missing-value.ts'
-import { admitLateCall, joinedOf, refuseNesting, workInTransaction } from '../../transaction/current-work.ts'
+import { admitLateCall, joinedOf, refuseNesting, workInOwnStore } from '../../transaction/current-work.ts'
 import { KIND_SCHEDULE_OPTIONS, rulesOf } from '../options.ts'
 import type { Call, ScheduleHost, ScheduleName } from './host.ts'
 import { nameOf, namingOf } from './names.ts'
@@ -80,8 +80,7 @@ export function withSchedules<Tx, Kind extends object>(
 
 /** @param change - The name of a call that may write. */
 function joining<Tx, T>(engine: Engine<Tx>, change: string | undefined, run: (call: Call) => Promise<T>): Promise<T> {
-  const around = workInTransaction()
-  const own = around?.origin?.store === engine.flow.origin?.store ? around : undefined
+  const own = workInOwnStore(engine)
   if (own?.open !== true)
     return run({ work: undefined, turn: async () => change && (await admitLateCall(own, change)) })
   const isMade = (answer: T) => answer !== 'unchanged' && answer !== 'notFound'
