@@ -205,6 +205,43 @@ test('the check of a restored server puts the due tick of a stored schedule in d
   expect([await settled(restored), letters]).toEqual([['unknown'], []])
 })
 
+test("after a fail-over with lag, a stored schedule's lost tick is not repeated, and a tenant keeps its rate", async () => {
+  const { primary, start, moveTo, cutOff, letters } = await openShop()
+  const standby = stopped(await startStandby(primary))
+  const { once, letter } = start()
+  const reports: string[] = []
+  const report = once.define('report', {
+    scope: () => 'acme',
+    key: (name: string) => name,
+    limit: { perScope: 5 },
+    handler: (_op, name) => void reports.push(name),
+  })
+  const { cron, before: agoMs } = hourly()
+  await letter.schedule('hourly', { cron, payload: 'ann' })
+  await rewind(once, letter.name, agoMs(1))
+  await report.setLimit('acme', { perDay: 1 })
+  await letter.add('first')
+  await raised(primary)
+  await standby.lag()
+  await once.work()
+  await vi.waitUntil(() => letters.length === 2, UNTIL)
+  await settled(primary)
+  cutOff()
+  await standby.promote()
+  moveTo(standby)
+
+  await vi.waitUntil(async () => (await settled(standby)).length === 2, UNTIL)
+  expect([await settled(standby), letters.toSorted()]).toEqual([
+    ['unknown', 'unknown'],
+    ['ann', 'first'],
+  ])
+  for (const name of ['one', 'two']) await report.add(name)
+  const held = async () => (await once.admin.standstills()).held
+  await expect.poll(held, UNTIL).toMatchObject([{ kind: 'report', cause: 'rate' }])
+  await vi.waitUntil(() => reports.length > 0, UNTIL)
+  expect(reports).toEqual(['one'])
+})
+
 test("a relay's role checks a restored server before it publishes, and a role that only reads cannot", async () => {
   const { primary, start } = await openShop()
   await start().letter.add('ann')
