@@ -103,3 +103,31 @@ test('a file or a flag that could select other customers is refused before anyth
   }
   expect((await erase('--scope=acme')).out).toEqual(['erased 1 operations and 0 messages'])
 })
+
+test('a file with further columns gives the ids under their title, or in the named column', async () => {
+  const erase = await shopWith(['c-1', 'c-2', 'acme', 'Ann'])
+  for (const [file = '', ...flags] of [
+    ['customer_id,name\nc-1,Ann\nc-2,"Lee, Bo"'],
+    ['Name;ID\nAnn;c-1\nLee, Bo;c-2'],
+    ['c-1\tAnn\nc-2\tBo', '--column=1'],
+    ['tenant,Kunde\nacme,c-1\nacme,c-2', '--column=kunde'],
+  ]) {
+    const { code, out } = await erase('--file', await saved(file), ...flags, '--dry-run', '--json')
+    expect([code, out.map((line) => JSON.parse(line).id)], file).toEqual([0, ['c-1', 'c-2']])
+  }
+  for (const file of [
+    'acme,c-1\nacme,c-2',
+    'tenant,customer\nacme,c-1',
+    'tenant_id,mail\nacme,a@b',
+    'name,id\nLee,Ann,c-1',
+  ])
+    expect(await erase('--file', await saved(file)), file).toEqual({ code: 2, out: [] })
+})
+
+test('an id of a file matches whether its accents are composed or not', async () => {
+  const erase = await shopWith(['Zo\u00eb', 'Rene\u0301'])
+  expect(await erase('--file', await saved('Zoe\u0308\nRen\u00e9'))).toEqual({
+    code: 0,
+    out: Array(2).fill(expect.stringContaining('erased 1 operations')),
+  })
+})

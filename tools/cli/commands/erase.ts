@@ -27,12 +27,14 @@ interface EraseFlags extends ActFlags {
   readonly header?: readonly string[]
   readonly field?: readonly string[]
   readonly file?: string
+  readonly column?: string
   readonly dryRun?: boolean
   readonly batchRows?: number
 }
 
 interface Selection {
-  readonly reference: EraseReference
+  /** One for each spelling of an id with accents. */
+  readonly references: readonly EraseReference[]
   /** Set for an id of `--file`. */
   readonly source?: { readonly line: number; readonly id: string }
 }
@@ -47,7 +49,7 @@ const repeated = (value: string, earlier: readonly string[] = []): readonly stri
 
 const NOTES = `
 The exit code is 1 if some of the selected data has to stay, and 4 if a selection matches nothing. The file has
-one id in each line. Remove a title other than \`id\` or \`customer_id\`, because it could count as an id.`
+one id in each line. A title other than \`id\` or \`customer_id\` needs --column, because it could count as an id.`
 
 export function erase(program: Command, io: CliIo): void {
   actOptions(program.command('erase').description('empty the stored data of a tenant or customer; cannot be undone'))
@@ -59,6 +61,7 @@ export function erase(program: Command, io: CliIo): void {
     .option('--header <name=value>', 'messages with this header', repeated)
     .option('--field <path=value>', 'messages whose JSON body has this value, for example customer.id=42', repeated)
     .option('--file <file>', `erase each id of this list: as a scope, or in place of ${EACH} in the flags above`)
+    .option('--column <title-or-number>', 'the column of that list with the ids')
     .option('--dry-run', 'show what would be erased and left, change nothing')
     .option('--batch-rows <n>', 'rows looked at in one transaction (default: 1000; at most 4000)', wholeNumber)
     .addHelpText('after', NOTES)
@@ -69,10 +72,14 @@ export function erase(program: Command, io: CliIo): void {
       const counts = { complete: 0, unmatched: 0 }
       await withOnce(flags, io, async ({ admin }) => {
         for (const selection of selections) {
-          const report = await admin.erase(selection.reference, options)
-          if (flags.json === true) io.out(jsonLine({ ...selection.source, ...report }))
-          else printReport(report, selection, flags, io)
-          if (report.complete) counts[report.noMatch ? 'unmatched' : 'complete'] += 1
+          const all: EraseReport[] = []
+          for (const reference of selection.references) all.push(await admin.erase(reference, options))
+          const telling = all.filter(({ complete, noMatch }) => !(complete && noMatch))
+          for (const report of telling.length === 0 ? all.slice(0, 1) : telling) {
+            if (flags.json === true) io.out(jsonLine({ ...selection.source, ...report }))
+            else printReport(report, selection, flags, io)
+          }
+          if (all.every(({ complete }) => complete)) counts[telling.length === 0 ? 'unmatched' : 'complete'] += 1
           if (io.signal.aborted) break
         }
       })
@@ -80,7 +87,7 @@ export function erase(program: Command, io: CliIo): void {
       const incomplete = selections.length - complete - unmatched
       if (flags.file !== undefined)
         io.err(`Ids: ${complete} complete, ${incomplete} incomplete, ${unmatched} without a match`)
-      if (selections.some(({ reference }) => (reference.messages ?? reference.id) === undefined) && flags.json !== true)
+      if (selections.some(({ references: [one] }) => (one?.messages ?? one?.id) === undefined) && flags.json !== true)
         io.err('No message was looked at. Name them with --ordering-key, --header or --field')
       if (incomplete > 0) throw new ToldError()
       if (unmatched > 0) throw new NothingMatched()
@@ -89,7 +96,8 @@ export function erase(program: Command, io: CliIo): void {
 
 async function selectionsOf(flags: EraseFlags, io: CliIo): Promise<Selection[]> {
   const { file, scope, key = '', orderingKey = [], messageId = [], header = [], field = [] } = flags
-  if (file === undefined) return [{ reference: referenceOf(flags) }]
+  if (file === undefined && flags.column !== undefined) throw new UsageError('--column needs --file')
+  if (file === undefined) return [{ references: [referenceOf(flags)] }]
   const selectors = [scope && scope + key, flags.id, ...orderingKey, ...messageId, ...header, ...field]
   const given = selectors.filter((one) => one !== undefined)
   // A flag without the id would erase the data of customers who are not in the file.
@@ -99,10 +107,16 @@ async function selectionsOf(flags: EraseFlags, io: CliIo): Promise<Selection[]> 
   const pattern = referenceOf(given.length === 0 ? { ...flags, scope: EACH } : flags)
   // Other commands start without the CSV parser.
   const { readIds } = await import('../id-file.ts')
-  return Array.from(await readIds(file, io), ([id, line]) => {
-    const withId = (_name: string, value: unknown) => (typeof value === 'string' ? value.split(EACH).join(id) : value)
-    return { reference: JSON.parse(JSON.stringify(pattern), withId) as EraseReference, source: { line, id } }
+  return Array.from(await readIds(file, flags.column, io), ([id, line]) => {
+    // Some programs save ë as one character, and others as e with an accent.
+    const spellings = [...new Set([id, id.normalize('NFC'), id.normalize('NFD')])]
+    return { references: spellings.map((one) => withId(pattern, one)), source: { line, id } }
   })
+}
+
+function withId(pattern: EraseReference, id: string): EraseReference {
+  const replaced = (_name: string, value: unknown) => (typeof value === 'string' ? value.split(EACH).join(id) : value)
+  return JSON.parse(JSON.stringify(pattern), replaced) as EraseReference
 }
 
 function referenceOf({
@@ -145,11 +159,11 @@ function pairOf(flag: string, text: string): readonly [string, string] {
   return [text.slice(0, at), text.slice(at + 1)]
 }
 
-function printReport(report: EraseReport, { reference, source }: Selection, { dryRun }: EraseFlags, io: CliIo): void {
+function printReport(report: EraseReport, { references, source }: Selection, { dryRun }: EraseFlags, io: CliIo): void {
   const { left, leftCount, complete, noMatch } = report
   const place = source === undefined ? '' : `line ${source.line}, ${quoted(source.id)}: `
   if (complete && noMatch) return io.out(place + NO_MATCH)
-  const audit = reference.id === AUDIT_ID ? 'the error texts of the audit, ' : ''
+  const audit = references[0]?.id === AUDIT_ID ? 'the error texts of the audit, ' : ''
   const schedules = report.schedules === undefined ? '' : `${report.schedules} schedules, `
   const counts = `${schedules}${report.operations} operations and ${report.messages} messages`
   io.out(`${place}${dryRun === true ? 'would erase' : 'erased'} ${audit}${counts}`)
