@@ -39,6 +39,7 @@ const DATE_ORDERS = [
   ['mdy', 'month, day, year'],
   ['ymd', 'year, month, day'],
 ] as const
+const ENCODINGS = ['windows-1250', 'windows-1251', 'windows-1252', 'iso-8859-2', 'shift_jis', 'gbk', 'euc-kr', 'utf-8']
 
 export function StatementPage() {
   const session = useContext(SessionContext)
@@ -131,7 +132,10 @@ function ColumnsCard({ columns, options }: { readonly columns: Columns; readonly
   const where = (column: string, values: string) =>
     set({ where: column === '' ? undefined : values.split(',').map((value) => [column, value]) })
   return (
-    <Card title="Check the columns" about={reading && `Read as ${reading.report ?? reading.format}.`}>
+    <Card
+      title="Check the columns"
+      about={reading && `Read as ${reading.report ?? reading.format} in ${reading.encoding}.`}
+    >
       <div class="card-body">
         <FailureNotice failure={problem} />
         <div class="fields">{(['id', 'key', 'reference', 'amount', 'currency', 'date'] as const).map(role)}</div>
@@ -162,6 +166,13 @@ function ColumnsCard({ columns, options }: { readonly columns: Columns; readonly
               value={options.currency}
               onChange={(code) => set({ currency: code || undefined })}
             />
+            <Text
+              label="Encoding"
+              placeholder={reading?.encoding}
+              suggestions={ENCODINGS}
+              value={options.encoding}
+              onChange={(name) => set({ encoding: name || undefined })}
+            />
             {role('time')}
             {role('zone')}
             <Choice
@@ -173,7 +184,7 @@ function ColumnsCard({ columns, options }: { readonly columns: Columns; readonly
             {whereColumn && (
               <Text
                 label="has the value"
-                hint="Separate several with commas."
+                hint="Separate several with commas. * is any value."
                 value={whereValue}
                 onChange={(value) => where(whereColumn, value)}
               />

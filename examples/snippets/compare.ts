@@ -27,7 +27,8 @@ const report = await once.admin.compare(rows, { effect: 'charge', fromMs, toMs }
 
 for (const { kind, row, call } of report.differences) {
   console.log(kind, row?.id, call?.amount, call?.currency)
-  if (call !== null) await once.admin.accountForRows(call, { actor: 'ann', reason: 'refunded' })
+  if (call !== null)
+    await once.admin.accountForRows({ ...call, row }, { actor: 'ann', reason: 'refunded' })
 }
 console.log((await once.admin.compare(rows, { effect: 'charge', fromMs, toMs })).notes)
 await pool.end()

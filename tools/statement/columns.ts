@@ -31,6 +31,7 @@ export interface Money {
   readonly isConverted?: true | undefined
 }
 
+const ANY_VALUE = '*'
 const WITH_CURRENCY = /^(?:amount|gross)(?: in |[ _]|\s*[([])([a-z]{3}|\p{Sc})[)\]]?$/iu
 
 /** The currency in a name such as `Amount (EUR)`, or empty. */
@@ -92,10 +93,14 @@ export function chooseColumns(header: readonly string[], options: StatementOptio
     if (last.amount !== undefined && (money.length > 0 || last.isConverted)) money.push(last)
   }
 
-  const wanted = where.map(([name, value]) => ({ at: position(header, name, 'where'), value: plain(value) }))
+  const wanted = where.map(([name, value]) => ({
+    at: position(header, name, 'where'),
+    value: value.trim() === ANY_VALUE ? ANY_VALUE : plain(value),
+  }))
   const given = wanted.map((filter): Filter => {
     const values = wanted.filter((one) => one.at === filter.at).map(({ value }) => value)
-    return { at: filter.at, meaningOf: (value) => (values.includes(plain(value)) ? 'compared' : 'skipped') }
+    const isWanted = (value: string) => values.includes(ANY_VALUE) || values.includes(plain(value))
+    return { at: filter.at, meaningOf: (value) => (isWanted(value) ? 'compared' : 'skipped') }
   })
   const builtIn = layout.rules.flatMap((rule) => {
     const ruled = first(rule.column)

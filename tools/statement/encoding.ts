@@ -15,21 +15,58 @@ const NO_EVIDENCE = 10
 /** Decodes the next bytes. A call without bytes ends the file. Throws `StatementError`. */
 export type Decode = (bytes?: Buffer) => string
 
+/** Of one file. */
+export interface Encoding {
+  /** As a person has named it. */
+  readonly given?: string | undefined
+  /** Set at the first bytes that are not plain ASCII. */
+  found?: string
+}
+
+/** Every byte is valid in it, so a file in another code page is read with wrong letters. */
+export const FALLBACK = 'windows-1252'
+
+export function encodingName({ given, found = 'utf-8' }: Encoding): string {
+  return given === undefined ? found : strictDecoder(given).encoding
+}
+
+export function givenDecoder(name: string): Decode {
+  const decoder = strictDecoder(name)
+  const problem = `The file is not text in ${decoder.encoding}. Name another encoding with --encoding`
+  return checked(decoder, () => new StatementError(problem, { option: 'encoding' }))
+}
+
 /** @param sample - The first bytes that are not plain ASCII. */
-export function decoderFor(sample: Buffer): Decode {
+export function decoderFor(sample: Buffer, encoding: Encoding = {}): Decode {
   // Chardet's choice among the single-byte encodings rests on the words of a language, and a table has too few of them.
   const unicode = analyse(sample).find(({ name, confidence }) => /^UTF-(8|16)/.test(name) && confidence > NO_EVIDENCE)
-  const decoder = new TextDecoder(unicode?.name ?? 'windows-1252', { fatal: true })
+  const decoder = strictDecoder(unicode?.name ?? FALLBACK)
+  encoding.found = decoder.encoding
+  const problem = 'The file is not text in UTF-8, UTF-16 or Windows-1252, or mixes them. Save it as CSV in UTF-8'
+  return checked(decoder, () => new StatementError(problem), unicode === undefined ? hasUtf8Line : undefined)
+}
+
+function strictDecoder(name: string) {
+  try {
+    return new TextDecoder(name, { fatal: true })
+  } catch {
+    throw new StatementError('--encoding takes a name such as windows-1250 or shift_jis', { option: 'encoding' })
+  }
+}
+
+function checked(
+  decoder: ReturnType<typeof strictDecoder>,
+  refusal: () => StatementError,
+  isMixed?: (bytes: Buffer) => boolean,
+): Decode {
   return (bytes) => {
     try {
       const text = decoder.decode(bytes, { stream: bytes !== undefined })
-      if (!text.includes('\0') && (unicode !== undefined || bytes === undefined || !hasUtf8Line(bytes))) return text
+      if (!text.includes('\0') && (bytes === undefined || isMixed?.(bytes) !== true)) return text
     } catch {
       // The bytes are invalid in this encoding.
     }
-    throw new StatementError(
-      'The file is not text in UTF-8, UTF-16 or Windows-1252, or mixes them. Save it as CSV in UTF-8',
-    )
+    throw refusal()
   }
 }
 

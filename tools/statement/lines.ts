@@ -5,7 +5,7 @@
  */
 
 import { isAscii } from 'node:buffer'
-import { type Decode, decoderFor } from './encoding.ts'
+import { decoderFor, type Encoding, givenDecoder } from './encoding.ts'
 import { StatementError } from './options.ts'
 
 export const LINE_BYTES_MAX = 100_000
@@ -32,9 +32,13 @@ export const lineTooLong = (line: number): StatementError =>
   })
 
 /** Yields many lines at a time. If the file `isCut`, a last line without its end is left out. */
-export async function* linesOf(bytes: AsyncIterable<Uint8Array>, isCut: boolean): AsyncGenerator<string[], void> {
+export async function* linesOf(
+  bytes: AsyncIterable<Uint8Array>,
+  isCut: boolean,
+  encoding: Encoding = {},
+): AsyncGenerator<string[], void> {
   let [rest, count, endedInReturn] = ['', 0, false]
-  for await (const text of textsOf(bytes, isCut)) {
+  for await (const text of textsOf(bytes, isCut, encoding)) {
     const lines = text.slice(endedInReturn && text.startsWith('\n') ? 1 : 0).split(/\r\n?|\n/)
     endedInReturn = text.endsWith('\r')
     lines[0] = rest + lines[0]
@@ -49,14 +53,18 @@ export async function* linesOf(bytes: AsyncIterable<Uint8Array>, isCut: boolean)
 /** Files that were joined have a byte order mark at the start of each. */
 const withoutMark = (line: string): string => line.replace(/^\ufeff+/, '')
 
-async function* textsOf(bytes: AsyncIterable<Uint8Array>, isCut: boolean): AsyncGenerator<string, void> {
-  let decode: Decode | undefined
+async function* textsOf(
+  bytes: AsyncIterable<Uint8Array>,
+  isCut: boolean,
+  encoding: Encoding,
+): AsyncGenerator<string, void> {
+  let decode = encoding.given === undefined ? undefined : givenDecoder(encoding.given)
   let isFirst = true
   for await (const piece of piecesOf(bytes)) {
     if (isFirst) refuseOtherFile(piece)
     isFirst = false
     // ASCII does not show the encoding, and the first other letter may stand at the end of the file.
-    if (!isAscii(piece) || piece.includes(0)) decode ??= decoderFor(piece)
+    if (!isAscii(piece) || piece.includes(0)) decode ??= decoderFor(piece, encoding)
     yield decode?.(piece) ?? piece.toString()
   }
   if (decode !== undefined && !isCut) yield decode()

@@ -15,7 +15,7 @@ export const DATE_ORDERS = ['dmy', 'mdy', 'ymd'] as const
 export interface StatementOptions {
   /** Names of columns. An empty name leaves that role out. */
   readonly column?: Readonly<Partial<Record<Role, string>>> | undefined
-  /** Only rows with one of these values in each of these columns. It replaces the built-in rule for such a column. */
+  /** Only rows with one of these values in each of these columns; `*` is any value. It replaces the built-in rule for such a column. */
   readonly where?: readonly (readonly [column: string, value: string])[] | undefined
   /** `negative` reads the refunds of a known export in place of its payments. */
   readonly sign?: 'positive' | 'negative' | undefined
@@ -23,6 +23,8 @@ export interface StatementOptions {
   readonly dateOrder?: (typeof DATE_ORDERS)[number] | undefined
   /** For times without a zone: a name such as `Europe/Berlin`, or an offset. Default UTC. */
   readonly zone?: string | undefined
+  /** A name that `TextDecoder` knows, such as `windows-1250`. */
+  readonly encoding?: string | undefined
   /** For rows without a currency. */
   readonly currency?: string | undefined
   /** Amounts are in cents, or whatever ISO 4217 gives as the currency's smallest unit. */

@@ -10,6 +10,8 @@ import type { FileRows, Omissions, StoredIds } from '../../src/admin/comparison/
 import type { StatementRow } from '../../src/admin/comparison/statement-row.ts'
 import type { Cells, Table } from './cells.ts'
 import { chooseColumns, exportAgain, knownNames, requireIds } from './columns.ts'
+import { type Encoding, encodingName, FALLBACK } from './encoding.ts'
+import { failureCheck } from './failed-rows.ts'
 import { withIdColumn } from './id-column.ts'
 import { linesOf } from './lines.ts'
 import { ROLES, type Role, type StatementOptions } from './options.ts'
@@ -28,6 +30,7 @@ export interface Statement {
 
 export interface Reading {
   readonly format: string
+  readonly encoding: string
   /** The provider's report, if its columns were recognised. */
   readonly report: string | undefined
   readonly columns: Readonly<Partial<Record<Role, string>>>
@@ -38,6 +41,10 @@ export interface Reading {
   readonly notes: readonly string[]
 }
 
+interface OpenTable extends Table {
+  readonly encoding: Encoding
+}
+
 /** Rows that wait for a later one to settle an ambiguous amount or date. */
 const HELD_ROWS_MAX = 50_000
 const HELD_CHARS_MAX = 10_000_000
@@ -45,6 +52,7 @@ const LACKING = {
   amount: 'No column has amounts, so they are not compared. --column amount=NAME names one.',
   date: 'No column has dates. --column date=NAME names one.',
 }
+const ASSUMED = `The file is not Unicode, so ${FALLBACK} was assumed. If its letters are wrong, --encoding names another.`
 
 /** Reads up to the header. The caller closes `bytes`. */
 export async function openStatement(
@@ -55,11 +63,16 @@ export async function openStatement(
 }
 
 /** @param isCut - `bytes` is only the start of the file. */
-export function openTable(bytes: AsyncIterable<Uint8Array>, options: StatementOptions, isCut: boolean): Promise<Table> {
-  return tableOf(linesOf(bytes, isCut), knownNames(options), isCut)
+export async function openTable(
+  bytes: AsyncIterable<Uint8Array>,
+  options: StatementOptions,
+  isCut: boolean,
+): Promise<OpenTable> {
+  const encoding = { given: options.encoding }
+  return { ...(await tableOf(linesOf(bytes, isCut, encoding), knownNames(options), isCut)), encoding }
 }
 
-export function statementOf(table: Table, options: StatementOptions, isCut: boolean): Statement {
+export function statementOf(table: OpenTable, options: StatementOptions, isCut: boolean): Statement {
   const values = new Values(table.header, chooseColumns(table.header, options), options)
   // The stored ids can show their column. But a file with neither of these names needs a person to look at it.
   if (!('amount' in values.columns.at)) requireIds(table.header, values.columns, options)
@@ -67,7 +80,9 @@ export function statementOf(table: Table, options: StatementOptions, isCut: bool
   const isPayment = paymentTest(table, values, options, leftOut)
   const payments = new Payments(values.columns)
   const checkType = typeCheck(table, values, options)
+  const checkFailure = failureCheck(table, values, options)
   const add = (row: StatementRow, cells: Cells) => {
+    checkFailure(row, cells)
     checkType(row, cells)
     return payments.add(row, cells)
   }
@@ -129,17 +144,30 @@ export function statementOf(table: Table, options: StatementOptions, isCut: bool
     const { layout, at } = values.columns
     const columns = Object.fromEntries(ROLES.filter((role) => role in at).map((role) => [role, values.name(role)]))
     const notes = [...Object.entries(LACKING).flatMap(([role, note]) => (role in at ? [] : note)), ...values.notes]
+    if (table.encoding.found === FALLBACK) notes.push(ASSUMED)
     if (layout.gap !== undefined) notes.push(layout.gap)
     if (leftOut.unknown.size > 0) {
       notes.push(`Unknown values: ${[...leftOut.unknown.keys()].join(', ')}. Name all values to compare with --where.`)
     }
     const skipped = Object.fromEntries(leftOut.skipped)
     if (payments.merged > 0) skipped['further rows of one payment'] = payments.merged
-    return { format: table.format, report: layout.name, columns, rows: count - payments.merged, skipped, notes }
+    const encoding = encodingName(table.encoding)
+    return {
+      format: table.format,
+      encoding,
+      report: layout.name,
+      columns,
+      rows: count - payments.merged,
+      skipped,
+      notes,
+    }
   }
 
   const useStoredIds = (stored: StoredIds) => {
     values.stored = stored
   }
-  return { rows: Object.assign(rows(), { useStoredIds, omissions }), reading }
+  const onSkippedRefund = (callback: LeftOut['onRefund']) => {
+    leftOut.onRefund = callback
+  }
+  return { rows: Object.assign(rows(), { useStoredIds, onSkippedRefund, omissions }), reading }
 }

@@ -4,12 +4,13 @@
  * @module
  */
 
-import { writtenAmount } from './amount.ts'
-import { type Cells, plain, type Table } from './cells.ts'
+import type { StatementRow } from '../../src/admin/comparison/statement-row.ts'
+import { numberOf, writtenAmount } from './amount.ts'
+import { type Cells, idIn, plain, type Table, textAt } from './cells.ts'
 import { chooseColumns } from './columns.ts'
 import { objectionTo } from './filters.ts'
 import { UNPAID } from './layouts/generic.ts'
-import { quoted, ROLES, StatementError, type StatementOptions } from './options.ts'
+import { DECIMALS, quoted, ROLES, StatementError, type StatementOptions } from './options.ts'
 import type { Values } from './values.ts'
 
 /** Numbers of rows, by the reason. */
@@ -21,6 +22,7 @@ export interface LeftOut {
   readonly failed: Map<string, number>
   /** The stored ids of payments that have ended without moving money. */
   readonly unpaid: Set<string>
+  onRefund?: ((row: StatementRow) => void) | undefined
 }
 
 const REASONS_MAX = 30
@@ -57,12 +59,14 @@ export function paymentTest({ header }: Table, values: Values, options: Statemen
       } else if (UNPAID.test(plain(objection.value)) && !hasOtherSign(row) && values.stored?.callOf(id) !== undefined) {
         leftOut.unpaid.add(id)
       }
+      if (!UNPAID.test(plain(objection.value))) noteRefund(row)
       values.learnFrom(row)
       return reason
     }
     // The account's own purchases have the types of payments.
     if (layout.name !== undefined && options.where === undefined && hasOtherSign(row)) {
       values.learnFrom(row)
+      noteRefund(row)
       return 'money in the other direction'
     }
     if (id !== '') return undefined
@@ -74,6 +78,16 @@ export function paymentTest({ header }: Table, values: Values, options: Statemen
       column,
       option: 'column',
     })
+  }
+
+  /** A skipped row must not settle the decimal separator, or be refused for it. So both readings are passed on. */
+  function noteRefund(row: Cells): void {
+    if (leftOut.onRefund === undefined || options.sign === 'negative' || !hasOtherSign(row)) return
+    const [digits = '', reference] = [writtenAmount(values.cell(row, 'amount'))?.digits, values.cell(row, 'reference')]
+    const ids = values.columns.ids.map((at) => idIn(textAt(row, at)))
+    for (const number of DECIMALS.flatMap((decimal) => numberOf(digits, decimal, undefined) ?? [])) {
+      for (const id of ['', ...ids]) leftOut.onRefund({ id, reference, amount: `-${number}`, line: row.line })
+    }
   }
 
   /** Such a row is not compared, whatever its other cells mean. */

@@ -38,6 +38,8 @@ export interface FailedRows {
 export interface FileRows extends AsyncIterable<StatementRow> {
   /** Called before the first row. */
   useStoredIds(stored: StoredIds): void
+  /** Called before the first row. The callback gets the skipped rows with a minus, once for each of their ids. */
+  onSkippedRefund(callback: (row: StatementRow) => void): void
   /** Called after the last row. */
   omissions(): Omissions
 }

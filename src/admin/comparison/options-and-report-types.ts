@@ -48,11 +48,11 @@ export interface Difference {
   readonly kind: DifferenceKind
   /** Null for `unknown`, and for two rows of one order whose records may have expired. */
   readonly call: ComparedCall | null
-  /** Null if the statement has no row for the call. Its text comes from the statement, so escape it for display. */
+  /** Of `twice`, the extra one. Null if the statement has no row for the call. Its text comes from the statement, so escape it for display. */
   readonly row: StatementRow | null
   /** What differs, and what to do before the command. It quotes no text of the statement. */
   readonly sentence: string
-  /** The command that mends it. Words in capitals are to be replaced. */
+  /** The command that mends it. Words in capitals are to be replaced. Text of the row is quoted for a POSIX shell. */
   readonly command: string
   /** Set if `once.admin.resolve` mends it, with this proof. Other differences with a `call` take `accountForRows`. */
   readonly proof?: 'found' | 'notApplied' | undefined

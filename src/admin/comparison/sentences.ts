@@ -7,6 +7,7 @@
 import { ACT_FLAGS, CLI } from '../../shared/cli-command.ts'
 import { shellWord } from '../../shared/shell-word.ts'
 import type { ApartReason, ComparedCall, Difference, DifferenceKind } from './options-and-report-types.ts'
+import { partsToAccountFor } from './row-parts.ts'
 import type { StatementRow } from './statement-row.ts'
 
 export type Finding =
@@ -58,8 +59,15 @@ export function differenceOf(finding: Finding, call: ComparedCall, row: Statemen
   const [kind, sentence, proof, override = ''] = wordsOf(finding, call)
   const named = `${call.id} --effect ${shellWord(call.effect)}`
   const words =
-    proof === undefined ? `account ${named} --rows ${call.rows}` : `resolve ${named} ${PROOF_FLAGS[proof]}${override}`
+    proof === undefined
+      ? `account ${named} --rows ${call.rows}${rowFlags(row)}`
+      : `resolve ${named} ${PROOF_FLAGS[proof]}${override}`
   return { kind, call, row, sentence, command: `${CLI} ${words} ${ACT_FLAGS}`, ...(proof && { proof }) }
+}
+
+function rowFlags(row: StatementRow | null): string {
+  const given = Object.entries((row && partsToAccountFor(row)) ?? {})
+  return given.map(([name, text]) => (text === undefined ? '' : ` --row-${name} ${shellWord(text)}`)).join('')
 }
 
 /** A call that has its answer keeps it, so a person corrects the money and accounts for that. An open call takes a proof. */
@@ -81,7 +89,7 @@ function wordsOf(
     case 'twin':
       return [
         'twice',
-        `Operation ${finding.other} has the same reference or key, and a row in line ${finding.firstLine}. ${afterCheck('one of them')} If both were intended, as with partial refunds, give each its own reference in future.`,
+        `Operation ${finding.other} has the same reference or key, and a row in line ${finding.firstLine}. ${afterCheck('this one')} If both were intended, as with partial refunds, give each its own reference in future.`,
       ]
     case 'unlistedTwin': {
       const at = new Date(finding.other.atMs).toJSON().replace('.000', '')
@@ -140,6 +148,18 @@ function wordsOf(
       ]
   }
 }
+
+export function refundedInFull(refunds: string): string {
+  return `This extra charge was refunded: a stored call has given back ${refunds}. Do not refund it again. Account for it.`
+}
+
+export const REFUND_HINTS = {
+  ofCharge: (refunds: string): string => `A stored call has refunded ${refunds} of this charge.`,
+  ofOrder: (refunds: string): string => `The order has a stored refund of ${refunds}, which may have settled this.`,
+  ofRow: (line: number): string =>
+    `Line ${line} gives back the same amount for this id or reference, so this charge may be refunded already.`,
+  cut: (count: number): string => `Stored refunds were looked for only for the first ${count} extra charges.`,
+} as const
 
 export const DOUBTS: Readonly<Record<Doubt, string>> = {
   edge: 'The call is near an end of the period, so the next or previous statement may list it. A statement across that end decides it.',

@@ -181,7 +181,7 @@ test.for(Object.entries(WAYS).flatMap(([name, way]) => [true, false].map((hasFac
     await kept.work()
     expect(rows).toHaveLength(2)
     const named = hasFacts
-      ? { kind: 'twice', row: { id: 'ch_2' } }
+      ? { kind: 'twice', call: { providerId: 'ch_2' }, row: { id: 'ch_1' } }
       : { kind: 'unknown', call: null, row: { id: 'ch_1' } }
     expect((await compare()).differences.at(-1)).toMatchObject(named)
   },

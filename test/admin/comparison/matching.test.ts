@@ -50,6 +50,7 @@ function compare(calls: readonly Call[], rows: readonly StatementRow[] = around(
     keptSinceMs: 0,
   })
   for (const one of rows) tally.add(matching.ofRow(one, ++tally.rows))
+  for (const verdict of matching.ofPostponed()) tally.add(verdict)
   for (let call = 0; call < table.size; call++) tally.add(matching.ofCall(call))
   return tally.report(true, matching.remarks(), matching.unchecked())
 }
@@ -133,6 +134,31 @@ test.for([
   const twice = compare([paid(12)], [...around(), ...rows]).differences.find(({ kind }) => kind === 'twice')
   expect(twice?.sentence).toMatch(/First check .* fee or refund, and that neither is refunded\. Only then refund/)
   expect(twice?.sentence.includes('The amounts differ')).toBe(isUneven)
+})
+
+test.for(['1.00', '0.35'])('a further row of %s is the only difference, in any order of the rows', (amount) => {
+  const rows = [...around(), row(12), row(12, { id: 'extra', amount })]
+  for (const given of [rows, rows.toReversed()]) {
+    expect(compare([paid(12)], given).differences).toMatchObject([
+      {
+        kind: 'twice',
+        row: { id: 'extra' },
+        command: expect.stringContaining(`--row-id extra --row-amount ${amount}`),
+      },
+    ])
+  }
+})
+
+test('of two calls for one order, the later is the difference, in any order of the rows', () => {
+  const rows = [...around(), row(12, { reference: 'order-6' })]
+  for (const given of [rows, rows.toReversed()]) {
+    expect(compare([paid(12, { reference: 'order-6' })], given).differences).toMatchObject([{ row: { id: 'ch_12' } }])
+  }
+})
+
+test("a row's text stays one word of the command", () => {
+  const [{ command } = {}] = compare([], [...around(), row(6, { id: "$(x) 'y'" })]).differences
+  expect(command).toContain(`--row-id '$(x) '\\''y'\\''' --row-amount`)
 })
 
 test('a row with only the reference of an earlier call is neither matched nor a proof', () => {

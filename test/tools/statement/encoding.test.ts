@@ -1,6 +1,7 @@
 import { Readable } from 'node:stream'
 import { expect, test } from 'vitest'
 import { linesOf } from '../../../tools/statement/lines.ts'
+import { read } from './files.ts'
 
 const utf16 = (text: string) => Buffer.from(text, 'utf16le')
 const windows = (text: string) => Buffer.from(text.replaceAll('€', '\x80'), 'latin1')
@@ -48,4 +49,18 @@ test.each([
   ['half a character of UTF-16 at its end', [utf16('id\nMüller').subarray(0, -1)]],
 ])('a file with %s is refused', async (_, parts) => {
   await expect(textOf(Buffer.concat(parts))).rejects.toThrow('or mixes them')
+})
+
+test('the reading names its encoding, and an option sets another', async () => {
+  const czech = Buffer.from('id,reference,amount\nch_1,Dvo\xf8\xe1k,1.00\n', 'latin1')
+  expect((await read(czech)).reading).toMatchObject({
+    encoding: 'windows-1252',
+    notes: expect.arrayContaining([expect.stringContaining('--encoding')]),
+  })
+  expect(await read(czech, { encoding: 'cp1250' })).toMatchObject({
+    rows: [{ reference: 'Dvořák' }],
+    reading: { encoding: 'windows-1250' },
+  })
+  await expect(read(czech, { encoding: 'utf-8' })).rejects.toThrow('not text in utf-8')
+  await expect(read(czech, { encoding: 'czech' })).rejects.toThrow('--encoding takes')
 })

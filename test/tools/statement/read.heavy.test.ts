@@ -18,6 +18,7 @@ describe("providers' reports", () => {
     expect(rows).toEqual([{ id: 'ch_1', amount: '50.00', currency: 'EUR', atMs: Date.UTC(2026, 2, 4, 9), line: 2 }])
     expect(reading).toEqual({
       format: 'CSV',
+      encoding: 'utf-8',
       report: "Stripe's itemized balance or payout report",
       columns: {
         id: 'source_id',

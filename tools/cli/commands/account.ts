@@ -22,6 +22,9 @@ interface AccountFlags extends ActFlags, RateFlags, Pick<AccountFilter, 'cause' 
   readonly refused?: boolean
   readonly kind?: string
   readonly rows?: string
+  readonly rowId?: string
+  readonly rowAmount?: string
+  readonly rowCurrency?: string
   readonly lostUntil?: string
 }
 
@@ -45,10 +48,15 @@ export function account(program: Command, io: CliIo): void {
       '--rows <count>',
       'for a difference of compare: how many rows of the statement are accepted for the call; none undoes that',
     )
+    .option('--row-id <id>', "with --rows: the provider's id in that row, by which a search then finds the order")
+    .option('--row-amount <amount>', 'with --rows: its amount, such as 12.50')
+    .option('--row-currency <code>', 'with --rows: its currency')
     .option('--lost-until <time>', 'accept the lost commits whose window in `list` ends at this time')
     .option(...IF_VERSION)
     .addHelpText('after', NOTES)
     .action((subject: string | undefined, flags: AccountFlags) => {
+      if ((flags.rowId ?? flags.rowAmount ?? flags.rowCurrency) !== undefined && !/^0*[1-9]/.test(flags.rows ?? ''))
+        throw new UsageError('--row-id, --row-amount and --row-currency need --rows with a number above 0')
       if (flags.lostUntil !== undefined) return acceptLoss(flags.lostUntil, subject, flags, io)
       return subject === undefined ? accountForAll(flags, io) : accountForOne(subject, flags, io)
     })
@@ -75,9 +83,10 @@ async function accountForOne(subject: string, flags: AccountFlags, io: CliIo): P
     )
   if ((flags.refused ?? flags.kind ?? flags.scope) !== undefined) throw new UsageError(USAGE)
   if (effect === undefined ? rows !== undefined : !/^(\d+|none)$/.test(rows ?? '')) throw new UsageError(USAGE)
+  const row = { id: flags.rowId, amount: flags.rowAmount, currency: flags.rowCurrency }
   await actOnOne('accounted', flags, io, async (admin, act) => {
     if (effect !== undefined)
-      return await admin.accountForRows({ id: subject, effect, rows: rows === 'none' ? null : Number(rows) }, act)
+      return await admin.accountForRows({ id: subject, effect, rows: rows === 'none' ? null : Number(rows), row }, act)
     // A provider key may look like an id.
     const answer = await admin.accountFor({ providerKey: subject }, act)
     return answer === 'notFound' && UUID.test(subject) ? await admin.accountFor({ id: subject }, act) : answer

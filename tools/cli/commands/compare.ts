@@ -25,10 +25,11 @@ export function compare(program: Command, io: CliIo): void {
     .option('--csv <file>', 'write all differences to this file; the output has 20 of each kind')
     .optionsGroup('Reading the file:')
     .option('--column <role=name>', `the column for ${ROLES.join(', ')}; may be repeated`, withColumn)
-    .option('--where <column=value>', 'compare only such rows; may be repeated', withCondition)
+    .option('--where <column=value>', 'compare only such rows; * is any value; may be repeated', withCondition)
     .addOption(new Option('--decimal <separator>', 'if amounts such as 1,234 leave it open').choices(DECIMALS))
     .addOption(new Option('--date-order <order>', 'if dates such as 03/04/2026 leave it open').choices(DATE_ORDERS))
     .option('--zone <zone>', 'of the period and of times without one, such as Europe/Berlin (default: UTC)')
+    .option('--encoding <name>', 'such as windows-1250 (default: UTF-8 or UTF-16, or else windows-1252)')
     .option('--currency <code>', 'of rows without one')
     .option('--minor-units', 'amounts are in cents, or the smallest unit of their currency')
     .addHelpText(

@@ -13,10 +13,10 @@ import { flattened, paragraphs } from '../table.ts'
 const CELL_CHARS_MAX = 80
 const UNDECIDED_MAX = 20
 
-export function readingText({ format, report, columns, skipped, notes }: Reading): string {
+export function readingText({ format, encoding, report, columns, skipped, notes }: Reading): string {
   const chosen = Object.entries(columns).map(([role, name]) => `${role} ${quoted(name)}`)
   const left = Object.entries(skipped).map(([reason, count]) => `${reason}: ${count}`)
-  const lines = [`Read ${report ?? format}. Columns: ${chosen.join(', ')}.`]
+  const lines = [`Read ${report ?? format} in ${encoding}. Columns: ${chosen.join(', ')}.`]
   if (left.length > 0) lines.push(`Skipped rows: ${left.join(', ')}.`)
   return [...lines, ...notes].map(flattened).join('\n')
 }

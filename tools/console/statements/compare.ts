@@ -5,6 +5,7 @@
  */
 
 import type { Difference, DifferenceKind } from '../../../src/admin/comparison/options-and-report-types.ts'
+import { partsToAccountFor } from '../../../src/admin/comparison/row-parts.ts'
 import { command } from '../../../src/admin/next-step.ts'
 import { shellWord } from '../../../src/shared/shell-word.ts'
 import { CSV_HEADER, csvLine, keepFirst } from '../../statement/differences.ts'
@@ -62,7 +63,8 @@ function withAct(difference: Difference, resultField = 'id'): Compared['differen
   const { call, row, proof } = difference
   if (call === null) return difference
   const { id, effect, rows } = call
-  if (proof === undefined) return { ...difference, act: { act: 'accountForRows', id, effect, rows } }
+  if (proof === undefined)
+    return { ...difference, act: { act: 'accountForRows', id, effect, rows, row: partsToAccountFor(row ?? {}) } }
   const found = row?.id && resultField.split('.').reduceRight<unknown>((inner, name) => ({ [name]: inner }), row.id)
   return {
     ...difference,

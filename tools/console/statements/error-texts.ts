@@ -22,6 +22,7 @@ const LABELS: Readonly<Record<string, string>> = {
   '--date-order': 'Order of dates',
   '--result-field': 'Field of the result',
   '--zone': 'Time zone',
+  '--encoding': 'Encoding',
   '--currency': 'Currency of rows without one',
   '--minor-units': 'Amounts are in cents',
   '--accept-failed to the command': 'A failed row settles its call',

@@ -32,6 +32,7 @@ const OPTIONS = new OptionTable<StatementOptions, keyof StatementOptions>(() => 
   decimal: choice(DECIMALS, undefined),
   dateOrder: choice(DATE_ORDERS, undefined),
   zone: optional(text),
+  encoding: optional(text),
   currency: optional(text),
   // Without it, the name of the column decides.
   minorUnits: optional(boolean(false).check),

@@ -28,6 +28,13 @@ export const UNPAID: RegExp = oneOf(
   '(authorization)?expired mislukt verlopen geannuleerd',
 )
 
+/** A whole cell that may say that its row has moved no money. */
+export const FAILURE: RegExp = oneOf(
+  `(payment|transaction|charge|card)?(${UNPAID.source.slice(1, -1)}|unpaid|unsuccessful|error|reverted)`,
+  'fehlgeschlagen abgelehnt abgebrochen storniert échouée? refusée? annulée? fallid[oa] rechazad[oa] fallit[oa]',
+)
+export const STATUS_COLUMN: RegExp = oneOf('(payment|transaction|charge)?(status|state|result)')
+
 /** The names of columns that say what a row is, and their values for rows that only repeat a payment's reference. */
 export const TYPE_COLUMN: RegExp = oneOf(
   '(transaction|record|action|entry|entity|event|operation|breakdown|journal|reporting)?(type|kind|category)',

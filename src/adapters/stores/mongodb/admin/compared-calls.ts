@@ -5,12 +5,13 @@
  */
 
 import type { CallQuery, CallStore, StoredCall } from '../../../../contracts/store/admin/compared-calls.ts'
+import { END_POSITION } from '../../../../contracts/store/job/signal.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import type { Document } from '../driver-types.ts'
 import { JobRecords } from '../job/document-access.ts'
 import { type EffectFields, STEP_FORMAT, STEPS, type StepDocument, UNACCOUNTED } from '../job/documents.ts'
-import { stepKey } from '../job/rows.ts'
+import { stepDocumentOf, stepKey } from '../job/rows.ts'
 import { inAct } from '../job/short-transactions.ts'
 import { type FinishedDocument, OPERATIONS } from '../operation/documents.ts'
 import { audit } from '../schema/audit-log-documents.ts'
@@ -41,17 +42,28 @@ export function mongoCalls(database: MongoDatabase): CallStore {
       })
     },
     names: (limit) => database.run(READING, () => namesOf(database, limit)),
-    accountForRows: ({ id, effect, rows }, { actor, reason, seen }) =>
+    accountForRows: ({ id, effect, rows, detail, memo }, { actor, reason, seen }) =>
       inAct(database, 'accounting for a difference', async (session) => {
         const records = new JobRecords(database)
         if (await records.isStale(session, seen)) return 'busy'
         const call = { ...stepKey(id, effect), effect: { $exists: true } }
         const update = { $set: { 'effect.accountedRows': rows } }
-        if ((await database.collection(STEPS).updateOne(call, update, { session })).matchedCount === 0)
-          return 'notFound'
+        const steps = database.collection(STEPS)
+        if ((await steps.updateOne(call, update, { session })).matchedCount === 0) return 'notFound'
+        const owner =
+          memo &&
+          (await steps.findOne(
+            { ...call, 'effect.requestHash': memo.requestHash },
+            { session, projection: { fence: 1 } },
+          ))
+        if (memo && owner) {
+          const { name, result, resultVersion } = memo
+          const step = { name, result, resultVersion, position: END_POSITION, type: 'memo', state: 'done' } as const
+          const document = stepDocumentOf(id, { ...step, fence: BigInt(owner.fence) })
+          await steps.replaceOne(stepKey(id, name), document, { session, upsert: true })
+        }
         // Gives the operation a new version.
         await records.updateIn(session, id, {})
-        const detail = JSON.stringify({ rows })
         const act = rows === null ? 'effect.accountRows.undo' : 'effect.accountRows'
         await audit(database, session, [{ act, subject: call._id, actor, reason, detail }])
         return 'accounted'

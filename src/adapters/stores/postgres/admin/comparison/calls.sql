@@ -76,12 +76,16 @@ with changed as (
       where id = :id::uuid and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
       for no key update)
     and (select :ifVersion::text is null or :schema.require_version(:id::uuid, :ifVersion::text))
-  returning 1
+  returning operation_id, fence, request_hash
+), kept as (
+  insert into :schema.step (operation_id, fence, name, position, type, state, result_version, result)
+  select operation_id, fence, :memo::text, -1, 'memo', 'done', :resultVersion::smallint, :result::text
+  from changed where request_hash = :requestHash::text
+  on conflict (operation_id, name) do update set result = excluded.result, result_version = excluded.result_version
 ), audited as (
   insert into :schema.audit (actor, act, subject, reason, detail)
   select :actor::text, 'effect.accountRows' || case when :rows::smallint is null then '.undo' else '' end,
-    :id::uuid || '/' || :effect::text, :reason::text,
-    pg_catalog.json_build_object('rows', :rows::smallint)::text
+    :id::uuid || '/' || :effect::text, :reason::text, :detail::text
   from changed
 )
 select case when exists (select from changed) then 'accounted' else 'notFound' end as answer;

@@ -28,8 +28,10 @@ export function callStore<C extends PgClient>(connections: Connections<C>, setti
       return row && Number(row['since_ms'])
     },
     names: async (limit) => (await runner.ask(sql.names({ limit }), READING)).rows.map((row) => String(row['name'])),
-    async accountForRows(call, { actor, reason, seen }) {
-      const statement = sql.accountForRows({ ...call, actor, reason, ifVersion: seen?.version ?? null })
+    async accountForRows({ memo, ...call }, { actor, reason, seen }) {
+      const { name = null, result = null, resultVersion = null, requestHash = null } = memo ?? {}
+      const kept = { memo: name, result, resultVersion, requestHash }
+      const statement = sql.accountForRows({ ...call, ...kept, actor, reason, ifVersion: seen?.version ?? null })
       const answer = await runner.act(statement, 'accounting for a difference')
       return answer as 'accounted' | 'notFound' | 'busy'
     },

@@ -1,0 +1,90 @@
+/**
+ * Accounted rows: reads the rows of statements that people have accounted for (./row-memo.ts).
+ *
+ * The audit says which memos count, so an undo takes them back even if an earlier release has made it.
+ *
+ * @module
+ */
+
+import type { AuditQuestion } from '../../contracts/store/admin/inspector.ts'
+import type { StepRecord } from '../../contracts/store/job/job-store.ts'
+import type { Store } from '../../contracts/store/store.ts'
+import { rowMemoName } from '../../domain/stored/row-memo-name.ts'
+import { INSTANT_MAX_MS } from '../period.ts'
+import type { CallSearch } from '../search/calls.ts'
+import { ifAllowed } from '../search/shared-state.ts'
+
+interface Accounted {
+  /** How many rows a person has accepted for the call, its own included. */
+  readonly count: number
+  /** Oldest first. One may be the call's own row, such as after a difference of amounts. */
+  readonly rows: readonly { id?: string; amount?: string; currency?: string }[]
+}
+
+const ACTS_MAX = 1_000
+
+/** @param steps - Of the operation `id`. */
+export async function accountedRowsOf(
+  store: Store<unknown>,
+  search: CallSearch,
+  id: string,
+  steps: readonly StepRecord[],
+): Promise<(call: { effect: string; atMs: number }) => Accounted> {
+  const acts = await accountings(store, search, { subject: id })
+  return ({ effect, atMs }) => {
+    // The audit outlives an earlier use of the same key.
+    const own = acts.filter((act) => act.subject === `${id}/${effect}` && act.atMs >= Math.floor(atMs))
+    const undo = own.findIndex(({ rows }) => rows === null)
+    const valid = undo === -1 ? own : own.slice(0, undo)
+    const rows = new Map<string, Accounted['rows'][number]>()
+    for (const act of valid.toReversed()) {
+      const name = rowMemoName(effect, act.rows ?? 0, act.row ?? -1)
+      const stored = steps.find((step) => step.name === name)?.result
+      const text = stored && search.opened('result', { operation: id, effect: name, text: stored })?.text
+      if (!text) continue
+      const row = JSON.parse(text) as Accounted['rows'][number]
+      // Another statement may list the same row in another place.
+      rows.set(row.id === undefined ? name : `${row.id} ${Number(row.amount)}`, row)
+    }
+    return { count: valid[0]?.rows ?? 0, rows: [...rows.values()] }
+  }
+}
+
+/** The ids of the operations. It reads the whole audit, because no index has these hashes. */
+export async function operationsWithAccountedRow(
+  store: Store<unknown>,
+  search: CallSearch,
+  providerId: string,
+): Promise<string[]> {
+  const wanted = providerId.trim()
+  const acts = await accountings(store, search, { detail: `"row":(${search.hashesOf(wanted).join('|')})[,}]` })
+  const found = new Set<string>()
+  for (const subject of new Set(acts.map((act) => act.subject))) {
+    const [id = ''] = subject.split('/')
+    const read = () => store.jobs.steps(id, { mayBeStale: true, mayLeaveOut: true })
+    const steps = (await ifAllowed(search.unsearched, 'the results of calls', read)) ?? []
+    // Two ids may have one hash, and the row may be erased or taken back.
+    const { rows } = (await accountedRowsOf(store, search, id, steps))({
+      effect: subject.slice(id.length + 1),
+      atMs: 0,
+    })
+    if (rows.some((row) => row.id === wanted)) found.add(id)
+  }
+  return [...found]
+}
+
+/** Newest first, with their undos. */
+async function accountings(
+  store: Store<unknown>,
+  { unsearched }: CallSearch,
+  { subject, detail }: Partial<Pick<AuditQuestion, 'subject' | 'detail'>>,
+) {
+  const always = { fromMs: 0, toMs: INSTANT_MAX_MS, actor: undefined, after: undefined, limit: ACTS_MAX }
+  const question = { ...always, act: 'effect.accountRows', subject, detail }
+  const read = async () => await (await store.inspector?.())?.auditLog?.(question)
+  const entries = (await ifAllowed(unsearched, 'accepted differences', read)) ?? []
+  return entries.map((entry) => {
+    const { rows = null, row } = JSON.parse(entry.detail ?? '{}') as { rows?: number | null; row?: number }
+    return { subject: entry.subject, atMs: entry.atMs, rows, row }
+  })
+}
