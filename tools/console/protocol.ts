@@ -25,6 +25,7 @@ import type { Hit, Hits } from '../../src/admin/search/query.ts'
 import type { TimelineEntry } from '../../src/admin/timeline/entry.ts'
 import type { TimelineParent } from '../../src/admin/timeline/parents.ts'
 import type { TimelineReference } from '../../src/admin/timeline/timeline.ts'
+import type { AccountedRows } from '../../src/contracts/store/admin/compared-calls.ts'
 import type { BacklogName, Standstill } from '../../src/contracts/store/admin/inspector.ts'
 import type { HeldJobs } from '../../src/contracts/store/job/limits.ts'
 import type { ProcessRow } from '../../src/contracts/store/process-rows.ts'
@@ -276,7 +277,7 @@ export type Act =
   | { readonly act: 'account'; readonly providerKey: string }
   | { readonly act: 'accountForJob'; readonly id: string }
   /** `rows: null` is its undo. */
-  | { readonly act: 'accountForRows'; readonly id: string; readonly effect: string; readonly rows: number | null }
+  | ({ readonly act: 'accountForRows' } & AccountedRows)
   | { readonly act: 'undo'; readonly of: UndoReference }
   | PauseAct
 

@@ -41,9 +41,13 @@ export class CallSearch {
   /** The calls whose facts have one of these references, or whose result has one of these ids. */
   async matching(part: HashedPart, texts: readonly string[], limit: number): Promise<CallRow[]> {
     const wanted = new Set<string | undefined>(texts.map((text) => text.trim()))
-    const hashes = [...wanted].flatMap((text) => this.#keys.map((key) => hashOf(text, key)))
+    const hashes = [...wanted].flatMap((text) => this.hashesOf(text))
     const rows = hashes.length === 0 ? [] : await this.finder.withHashes(part, hashes, limit + 1)
     return this.#firstOpened(part, rows, limit).filter(({ text }) => wanted.has(TEXT_IN[part](text)))
+  }
+
+  hashesOf(text: string | undefined): number[] {
+    return this.#keys.map((key) => hashOf(text, key))
   }
 
   async withFacts(ids: readonly string[], limit: number): Promise<CallRow[]> {

@@ -50,7 +50,13 @@ export function commandOf(act: Act, person: Person, version: string | null): str
     case 'accountForJob':
       return on('account', act.id)
     case 'accountForRows':
-      return on('account', act.id, { effect: act.effect, rows: act.rows ?? 'none' })
+      return on('account', act.id, {
+        effect: act.effect,
+        rows: act.rows ?? 'none',
+        'row-id': act.row?.id,
+        'row-amount': act.row?.amount,
+        'row-currency': act.row?.currency,
+      })
     case 'pause':
     case 'resume':
       return lineOf(act.act, undefined, { [act.part]: act.name, for: act.minutes && `${act.minutes}m` }, person)

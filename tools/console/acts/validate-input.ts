@@ -42,6 +42,7 @@ const ACTS: Readonly<Record<Act['act'], Shape>> = {
     id: text,
     effect: text,
     rows: (rows) => rows === null || (Number.isSafeInteger(rows) && Number(rows) >= 0),
+    row: optional((row) => object(row) && Object.values(row as object).every(optional(text))),
   },
   pause: { ...PAUSABLE, minutes: optional(text) },
   resume: PAUSABLE,
