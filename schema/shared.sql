@@ -38,7 +38,7 @@ create table :schema.control (
   -- The last turn that the scope has taken.
   turn_at timestamptz,
   constraint control_pkey primary key (part, name),
-  constraint control_part check (part = any (array['kind'::text, 'consumer'::text, 'scope'::text, 'tenant'::text, 'turn'::text, 'final'::text]))
+  constraint control_part check (part = any (array['kind'::text, 'consumer'::text, 'scope'::text, 'tenant'::text, 'turn'::text, 'note'::text]))
 );
 
 -- From 0000_migration.sql

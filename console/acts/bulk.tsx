@@ -12,7 +12,7 @@ import { refresh, useRead } from '../data/read.ts'
 import { useIsOperator } from '../data/session.ts'
 import { useShared } from '../data/shared.ts'
 import { Dialog, dialog } from '../parts/dialog.tsx'
-import { Choice, Text } from '../parts/fields.tsx'
+import { Check, Choice, Text } from '../parts/fields.tsx'
 import { number, placedError, visible } from '../parts/format.ts'
 import { Command, FailureNotice, Loading, Name, Notice, Sentences } from '../parts/layout.tsx'
 import { State } from '../parts/states.tsx'
@@ -40,12 +40,14 @@ export function BulkButton(props: Props) {
 function BulkDialog({ act, filter }: Props) {
   const [reason, setReason] = useState('')
   const [resend, setResend] = useState<boolean>()
+  const [override, setOverride] = useState(false)
   const [rate, setRate] = useState('100')
   const [state, setState] = useState<{ dry?: Report; tried?: Report; failure?: Failure; isBusy?: boolean }>({})
   const [left] = useState(() => new AbortController())
   const tryButton = useRef<HTMLButtonElement>(null)
   const { dry, tried, failure, isBusy = false } = state
-  const send = (more: Partial<Bulk>) => run('bulk', { act, filter, reason, resend, ...more }, () => {}, left.signal)
+  const send = (more: Partial<Bulk>) =>
+    run('bulk', { act, filter, reason, resend, override, ...more }, () => {}, left.signal)
 
   async function look(isTry: boolean): Promise<void> {
     setState({ ...(dry && { dry }), isBusy: true })
@@ -57,7 +59,7 @@ function BulkDialog({ act, filter }: Props) {
       setState({ ...(dry && { dry }), failure: failureOf(error) })
     }
   }
-  useEffect(() => void look(false), [resend])
+  useEffect(() => void look(false), [resend, override])
   useEffect(() => () => left.abort(), [])
 
   const isReady = dry !== undefined && dry.total > 0 && !isBusy
@@ -100,6 +102,13 @@ function BulkDialog({ act, filter }: Props) {
         <Choice label="Rate" options={RATES} value={rate} onChange={setRate} />
       </div>
       {act === 'cancel' && <NoResend resend={resend} onChange={setResend} />}
+      {dry?.paid && (
+        <Check
+          label="Also charge the paid references. The audit log records the override."
+          checked={override}
+          onChange={setOverride}
+        />
+      )}
       {dry && <Command text={dry.command} />}
     </Dialog>
   )

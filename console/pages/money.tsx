@@ -18,12 +18,14 @@ const RESULTS: Readonly<Record<MoneyCall['result'], string>> = {
   'in-doubt': 'in doubt',
   none: 'no effect',
 }
+const CAUSES = { unpaid: 'never paid', failed: 'failed afterwards' }
 
 export function Money({ money }: { readonly money: readonly OrderMoney[] }) {
   const orders = money.toSorted((one, other) => Number(other.isRepeated) - Number(one.isRepeated))
+  const shown = orders.filter(({ isRepeated }, at) => isRepeated || at < ORDERS_MAX)
   return (
     <>
-      {orders.slice(0, ORDERS_MAX).map((order) => (
+      {shown.map((order) => (
         <section key={`${order.reference} ${order.operations[0]}`} aria-label="Money">
           <Notice tone={toneOf(order)}>
             <strong>
@@ -36,21 +38,24 @@ export function Money({ money }: { readonly money: readonly OrderMoney[] }) {
           </Notice>
         </section>
       ))}
-      {orders.length > ORDERS_MAX && <p class="muted">And {counted(orders.length - ORDERS_MAX, 'more order')}.</p>}
+      {orders.length > shown.length && <p class="muted">And {counted(orders.length - shown.length, 'more order')}.</p>}
     </>
   )
 }
 
 function toneOf({ isRepeated, calls }: OrderMoney): Tone {
   if (isRepeated) return 'bad'
-  return calls.some(({ result, extra }) => result === 'in-doubt' || extra === 'listed') ? 'warn' : 'plain'
+  return calls.some(({ result, extra, cause }) => result === 'in-doubt' || extra === 'listed' || cause === 'failed')
+    ? 'warn'
+    : 'plain'
 }
 
-function Call({ operation, effect, atMs, amount, currency, providerId, result }: MoneyCall) {
+function Call({ operation, effect, atMs, amount, currency, providerId, result, cause }: MoneyCall) {
   return (
     <p>
       <a href={linkToStory({ id: operation })}>{visible(effect)}</a> {amount && `${amount}\u00a0${currency} · `}
-      {RESULTS[result]} · <Time atMs={atMs} /> {providerId && <Name text={providerId} />}
+      {cause === undefined ? RESULTS[result] : CAUSES[cause]} · <Time atMs={atMs} />{' '}
+      {providerId && <Name text={providerId} />}
     </p>
   )
 }

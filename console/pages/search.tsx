@@ -5,8 +5,8 @@
  */
 
 import { useEffect, useRef } from 'preact/hooks'
-import type { OrderMoney } from '../../src/admin/order-money.ts'
 import type { Hit, HitCall } from '../../src/admin/search/query.ts'
+import { toldOrders } from '../../src/admin/search/told-orders.ts'
 import { linkTo, linkToStory, type Parameters, place } from '../data/place.ts'
 import { refresh, useRead } from '../data/read.ts'
 import { useShared } from '../data/shared.ts'
@@ -18,8 +18,6 @@ import { Table } from '../parts/table.tsx'
 import { Time } from '../parts/time.tsx'
 import { Money, OrderOf } from './money.tsx'
 
-/** A customer's list has marks in its rows. */
-const ORDERS_TOLD = 3
 const REPEATED =
   'A marked call took effect more than once for one reference. Check at the provider whether that was meant.'
 
@@ -105,18 +103,19 @@ function Call({ effect, state, reference, amount, currency, result, isRepeated }
   )
 }
 
-function toldOf(hits: readonly Hit[]): OrderMoney[] {
-  const orders = new Map(hits.flatMap(({ money = [] }) => money).map((order) => [JSON.stringify(order), order]))
-  return [...orders.values()].filter(({ isRepeated }) => isRepeated || orders.size <= ORDERS_TOLD)
+/** The scope of a job without a tenant is only its kind. */
+function customerOf({ scope, name }: Hit): string | undefined {
+  const [first, second] = scopeParts(scope)
+  return second === undefined && first === name ? undefined : first
 }
 
 function Hits({ text, after }: { readonly text: string; readonly after: string | undefined }) {
   const linkOf = ({ type, id }: Hit) => linkToStory(type === 'message' ? { messageId: id } : { id })
   return (
     <Answered loaded={useRead('search', { text, after }, Infinity)}>
-      {({ hits, summary, unsearched, after: next }) => (
+      {({ hits, money: older, summary, unsearched, after: next }) => (
         <>
-          <Money money={toldOf(hits)} />
+          <Money money={toldOrders({ hits, money: older })} />
           {hits.length === 0 ? (
             <div class="card">
               <Empty icon="search" title="Nothing found">
@@ -147,7 +146,7 @@ function Hits({ text, after }: { readonly text: string; readonly after: string |
                   ['Name', (hit) => <a href={linkOf(hit)}>{visible(hit.name) || hit.type}</a>],
                   ['State', ({ state }) => <State state={state} />, 'tight'],
                   ['When', ({ atMs }) => <Time atMs={atMs} />, 'tight'],
-                  ['Customer', ({ scope }) => <SearchLink text={scopeParts(scope)[0]} />],
+                  ['Customer', (hit) => <SearchLink text={customerOf(hit)} />],
                   hits.some(({ calls, money }) => calls ?? money) && [
                     'Calls',
                     ({ calls, money = [] }) =>

@@ -40,6 +40,7 @@ const LOOKS: ReadonlyMap<string, Look> = new Map(
     rejected: ['cross', 'plain'],
     succeeded: ['check', 'good'],
     applied: ['check', 'good'],
+    opened: ['check', 'info'],
     started: ['play', 'info'],
     retried: ['play', 'info'],
     called: ['call', 'info'],

@@ -112,6 +112,7 @@ export const WHY_LISTED = {
   open: 'The payment was booked while it was still open',
   sibling: 'It ended after the rejection',
   partial: 'Its refunds add up to less than its amount',
+  failed: 'The refund has failed',
   exhausted: 'The job has used up its attempts',
   repaid: 'Later steps have returned its amount, so its undo has not',
   changed: 'Its request has changed, and it may be refunded already',

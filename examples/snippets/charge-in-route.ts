@@ -33,7 +33,7 @@ app.post('/orders', guard, async (req, res) => {
   try {
     const charge = await op.effect('charge', {
       request: { reference: cart, amount: cents },
-      facts: { amount: cents, currency: 'EUR', direction: 'in' },
+      facts: { reference: cart, amount: cents, currency: 'EUR', direction: 'in' },
       call: createCharge,
       delivery: 'keyed',
       provider: 'stripeV1',

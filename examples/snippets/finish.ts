@@ -11,7 +11,7 @@ await once.migrate()
 await pool.query('create table if not exists orders (id serial primary key, charge text)')
 
 type Tx = Awaited<ReturnType<typeof pool.connect>>
-type Cart = { cents: number }
+type Cart = { id: string; cents: number }
 let charges = 0
 const chargeCard = (_cart: Cart, _idempotencyKey: string) => ({ id: `ch_${++charges}` }) // in place of your provider
 
@@ -20,7 +20,7 @@ const app = express().use(express.json())
 async function checkOut(op: LiveOp<Tx>, cart: Cart) {
   const charge = await op.effect('charge', {
     request: cart,
-    facts: { amount: cart.cents, currency: 'EUR', direction: 'in' },
+    facts: { reference: cart.id, amount: cart.cents, currency: 'EUR', direction: 'in' },
     call: (request, { idempotencyKey }) => chargeCard(request, idempotencyKey),
     delivery: 'keyed',
   })
@@ -55,7 +55,11 @@ const server = app.listen(port, '127.0.0.1')
 await new Promise((resolve) => server.once('listening', resolve))
 const headers = { 'content-type': 'application/json', 'idempotency-key': 'tap-1' }
 const send = () =>
-  fetch(`http://127.0.0.1:${port}/checkout`, { method: 'POST', headers, body: '{"cents":4200}' })
+  fetch(`http://127.0.0.1:${port}/checkout`, {
+    method: 'POST',
+    headers,
+    body: '{"id":"cart-7","cents":4200}',
+  })
 
 await pool.query('alter table orders add check (id > 1)') // the first insert fails
 console.log('first response:', (await send()).status)

@@ -15,7 +15,7 @@ const paid = await once.run(
     const charge = await op.effect('charge', {
       key: `invoice:${invoice.id}`,
       request: { amount: invoice.cents },
-      facts: { amount: invoice.cents, currency: 'EUR', direction: 'in' },
+      facts: { reference: invoice.id, amount: invoice.cents, currency: 'EUR', direction: 'in' },
       call: (request, { idempotencyKey }) => createCharge(request, idempotencyKey),
       delivery: 'keyed',
       provider: 'stripeV1',

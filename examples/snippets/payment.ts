@@ -28,7 +28,7 @@ function pay(invoice: string, cents: number) {
   return once.run(operation, async (op) => {
     const charge = await op.effect('charge', {
       request: { reference: invoice, amount: cents },
-      facts: { amount: cents, currency: 'EUR', direction: 'in' },
+      facts: { reference: invoice, amount: cents, currency: 'EUR', direction: 'in' },
       call: createCharge, // paid at once; a PaymentIntent needs op.waitFor
       delivery: 'keyed',
       provider: 'stripeV1',

@@ -38,7 +38,7 @@ const payment = once.define('order.pay', {
     try {
       const charge = await op.effect('charge', {
         request: { reference: `order-${orderId}`, amount: cents, card },
-        facts: { amount: cents, currency: 'EUR', direction: 'in' },
+        facts: { reference: `order-${orderId}`, amount: cents, currency: 'EUR', direction: 'in' },
         call: createCharge, // paid at once; a PaymentIntent needs op.waitFor
         delivery: 'keyed', // the provider recognises the key, so the call may be sent again
         provider: 'stripeV1',

@@ -27,7 +27,7 @@ export function definePayment(once: LiveOnce<pg.PoolClient>, providerUrl: string
     handler: async (op, { orderId, cents }) => {
       const charge = await op.effect('charge', {
         request: { reference: `order-${orderId}`, amount: cents },
-        facts: { amount: cents, currency: 'EUR', direction: 'in' },
+        facts: { reference: `order-${orderId}`, amount: cents, currency: 'EUR', direction: 'in' },
         call: async (request, { idempotencyKey, signal }) => {
           const response = await fetch(`${providerUrl}/charges`, {
             method: 'POST',

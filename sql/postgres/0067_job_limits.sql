@@ -5,10 +5,10 @@
 
 alter table :schema.control
   -- The rows `tenant` and `turn` are named like the hold of a scope. The first has the numbers of kind.setLimit, in per_scope and
-  -- turn_ms. Claims write the second, so they never wait for a transaction that sets a limit. A row `final` says that
-  -- jobs of the kind take final steps.
+  -- turn_ms. Claims write the second, so they never wait for a transaction that sets a limit. A row `note` is named by
+  -- a kind, a space and a fact about its code.
   drop constraint control_part,
-  add constraint control_part check (part in ('kind', 'consumer', 'scope', 'tenant', 'turn', 'final')),
+  add constraint control_part check (part in ('kind', 'consumer', 'scope', 'tenant', 'turn', 'note')),
   add column scope text,
   -- The time between two turns: of a tenant, or of the kind and of each of its scopes, as the last claim has brought them.
   add column turn_ms double precision,

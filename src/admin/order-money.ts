@@ -18,14 +18,20 @@ export interface MoneyCall {
   /** A decimal, such as `12.50`. */
   readonly amount?: string | undefined
   readonly currency?: string | undefined
-  /** The id in its result. */
+  /** The provider's id of the payment or refund. */
   readonly providerId?: string | undefined
+  /** Set if the call has only opened its payment: the id in its result. `providerId` is then that of the payment, if one was delivered. */
+  readonly openedId?: string | undefined
   /** Of a refund: the `providerId` of its payment, if its job or its reference tells that. */
   readonly paymentId?: string | undefined
   /** `open`: it has opened a payment, and no signal or refund shows that this was paid. `none`: it has moved no money. */
   readonly result: 'applied' | 'open' | 'in-doubt' | 'none'
+  /** Why it is `none`, although its call has succeeded. `unpaid`: its refund job has declared that. `failed`: see `refund.failed`. */
+  readonly cause?: 'unpaid' | 'failed' | undefined
   /** Set if it is not the recorded result of its step: a proof or a statement has shown it. */
   readonly extra?: 'listed' | 'accounted' | undefined
+  /** It is an accounted row of a statement with another amount than its call, such as a fee. It counts as no payment. */
+  readonly isOtherRow?: true | undefined
   /** It is a payment that took effect, and so did another one of this effect. */
   readonly isRepeated: boolean
 }
@@ -43,6 +49,8 @@ export interface OrderMoney {
   readonly calls: readonly MoneyCall[]
   /** It was paid more than once. A refund does not change that. */
   readonly isRepeated: boolean
+  /** Its calls have no reference, or a part of them could not be read. `summary` says so. */
+  readonly gap?: 'reference' | 'unread' | undefined
   /** The reference and the amounts, such as `order-7, 12.50 EUR`. Escape it before it is shown, like `summary`. */
   readonly label: string
   /** Sentences for people. Empty if it has no `calls`. */
@@ -57,38 +65,60 @@ export function isRefund({ direction }: Pick<MoneyCall, 'direction'>): boolean {
   return direction === 'refund' || direction === 'reversal'
 }
 
+function isPayment(call: Unjudged): boolean {
+  return !isRefund(call) && call.isOtherRow !== true
+}
+
+function wasAccepted({ result, cause }: Unjudged): boolean {
+  return result === 'applied' || cause === 'failed'
+}
+
 export function orderMoney(
-  order: Pick<OrderMoney, 'reference' | 'tenant' | 'operations' | 'paymentJobs'>,
+  order: Pick<OrderMoney, 'reference' | 'tenant' | 'operations' | 'paymentJobs' | 'gap'>,
   recorded: readonly Unjudged[],
 ): OrderMoney {
-  // A payment that came too late for its job is known only by its refund.
-  const refunded = refundedIn(recorded)
+  // A payment whose webhook was lost is known only by its refund, also by one that has failed afterwards.
+  const refunded = new Set(recorded.flatMap((call) => (wasAccepted(call) ? (call.paymentId ?? []) : [])))
   const given = recorded.map(
     (call): Unjudged =>
       call.result === 'open' && refunded.has(call.providerId ?? '') ? { ...call, result: 'applied' } : call,
   )
   const paid = Map.groupBy(
-    given.filter((call) => !isRefund(call) && call.result === 'applied'),
+    given.filter((call) => isPayment(call) && call.result === 'applied'),
     ({ effect, direction }) => `${direction === 'out'} ${effect}`,
   )
   const repeated = new Set([...paid.values()].filter(({ length }) => length > 1).flat())
   const calls = given.map((call) => ({ ...call, isRepeated: repeated.has(call) })).sort((a, b) => a.atMs - b.atMs)
-  const payments = calls.filter((call) => !isRefund(call))
+  const payments = calls.filter(isPayment)
   const amounts = [...new Set(amountsOf(payments.length > 0 ? payments : calls))].slice(0, AMOUNTS_MAX)
   const label = [order.reference, ...amounts].filter(Boolean).join(', ')
   return { ...order, calls, isRepeated: repeated.size > 0, label, summary: summaryOf({ ...order, calls }) }
 }
 
 /** For a person who may not see the data of users. */
-export function withoutAmounts({ tenant, operations, paymentJobs, calls }: OrderMoney): OrderMoney {
+export function withoutAmounts({ tenant, operations, paymentJobs, gap, calls }: OrderMoney): OrderMoney {
   const bare = calls.map((call) => ({
     ...call,
     amount: undefined,
     currency: undefined,
     providerId: undefined,
+    openedId: undefined,
     paymentId: undefined,
   }))
-  return orderMoney({ tenant, operations, paymentJobs }, bare)
+  return orderMoney({ tenant, operations, paymentJobs, gap }, bare)
+}
+
+/** Whether other operations have taken money for this order, and not all of it has gone back. */
+export function isPaidByOthers({ calls }: OrderMoney, id: string): boolean {
+  const applied = having(calls, 'applied').filter(({ isOtherRow }) => isOtherRow !== true)
+  const charges = applied.filter(({ direction }) => direction === 'in')
+  const own = new Set(charges.flatMap(({ operation, providerId }) => (operation === id ? (providerId ?? []) : [])))
+  const paid = charges.filter(({ operation }) => operation !== id)
+  const returned = applied.filter(({ direction, paymentId }) => direction === 'refund' && !own.has(paymentId ?? ''))
+  if ([...paid, ...returned].some(({ amount }) => amount === undefined)) return paid.length > returned.length
+  const minorOf = (some: readonly MoneyCall[]) =>
+    some.reduce((sum, { amount = '' }) => sum + Number(amount.replace('.', '')), 0)
+  return minorOf(paid) > minorOf(returned)
 }
 
 /** The labels of the orders of one operation, for its row in a list. */
@@ -97,18 +127,30 @@ export function labelOf(money: readonly OrderMoney[], id: string): string {
   return own.map(({ label, isRepeated }) => (isRepeated ? `${label}, paid more than once` : label)).join('; ')
 }
 
-function summaryOf({ reference, paymentJobs, calls }: Pick<OrderMoney, 'reference' | 'paymentJobs' | 'calls'>): string {
+const GAPS = {
+  reference: 'Its call has no `facts.reference`, so other charges for it cannot be found.',
+  unread: 'Only a part of its records could be read, so there may be more.',
+}
+
+function summaryOf({
+  reference,
+  paymentJobs,
+  gap,
+  calls,
+}: Pick<OrderMoney, 'reference' | 'paymentJobs' | 'gap' | 'calls'>): string {
+  if (calls.length === 0) return ''
   const name = reference ?? 'The order'
-  const payments = calls.filter((call) => !isRefund(call))
+  const payments = calls.filter(isPayment)
   const [charges, payouts] = [false, true].map((isOut) => payments.filter((one) => (one.direction === 'out') === isOut))
-  const refunds = calls.filter(isRefund)
+  const refunds = calls.filter((call) => isRefund(call) && call.isOtherRow !== true)
+  const failed = refunds.filter(({ cause }) => cause === 'failed')
   const paid = having(payments, 'applied').length
   const refunded = refundedIn(calls)
   const waiting = paymentJobs.filter(
     ({ id, state }) =>
       state !== 'succeeded' && state !== 'rejected' && !refunds.some(({ operation }) => operation === id),
   )
-  const hasRefund = refunds.some(({ result }) => result !== 'none')
+  const hasRefund = refunds.some(({ result }) => result !== 'none') || failed.length > 0
   return [
     paymentText(name, 'charged', charges ?? []),
     paymentText(name, 'paid out', payouts ?? []),
@@ -117,11 +159,22 @@ function summaryOf({ reference, paymentJobs, calls }: Pick<OrderMoney, 'referenc
     counted(having(refunds, 'applied'), 'refund', 'took effect'),
     paid > 1 && refunded.size > 0 && `Money went back for ${[...refunded].join(', ')}.`,
     counted(having(refunds, 'in-doubt', 'open'), 'refund', 'may have taken effect'),
-    counted(having(refunds, 'none'), 'refund', 'had no effect'),
+    counted(failed, 'refund', 'failed after the provider had accepted it'),
+    counted(
+      having(refunds, 'none').filter(({ cause }) => cause === undefined),
+      'refund',
+      'had no effect',
+    ),
+    counted(
+      calls.filter(({ isOtherRow }) => isOtherRow),
+      'other row',
+      'stood in a statement',
+    ),
     ...waiting.map(({ kind }) => `The job ${kind} has not finished for a payment, and may still refund it.`),
     paid > 0 && !hasRefund && waiting.length === 0 && 'No refund was found.',
     calls.some(({ extra }) => extra === 'listed') && 'The recorded result lacks a call, which waits for a person.',
     calls.some(({ extra }) => extra === 'accounted') && 'A person has accounted for a call that the result lacks.',
+    gap && GAPS[gap],
   ]
     .filter(Boolean)
     .join(' ')

@@ -3,11 +3,20 @@ import { randomUUID } from 'node:crypto'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Store } from '../../src/contracts/store/store.ts'
 import { identify } from '../../src/domain/operation/identity.ts'
-import { type CallFacts, createOnce, type EncryptionKeys, found, type LiveOp, rejected } from '../../src/index.ts'
+import {
+  type CallFacts,
+  createOnce,
+  type EncryptionKeys,
+  found,
+  type LiveOp,
+  rejected,
+  unpaid,
+} from '../../src/index.ts'
 import type { StoreHarness } from '../../tools/conformance/store/harness.ts'
 import { actReads } from '../../tools/console/acts/index.ts'
 import { FOR_VIEWERS } from '../../tools/console/for-viewers.ts'
 import { stateReads } from '../../tools/console/reads/index.ts'
+import { workAll } from '../domain/payment/refund-shop.ts'
 import { memoryHarness } from '../support/harnesses/memory.ts'
 import { sharedMongo } from '../support/mongodb.ts'
 import { keyOf } from '../support/scenes/card.ts'
@@ -102,6 +111,83 @@ describe.each([...searchedStores(sharedMongo), ['memory', memoryHarness] as [str
       expect(acts).toEqual(['accounted for', 'took back', 'accounted for'])
     })
 
+    test('a call without a reference says that other charges cannot be found', async () => {
+      const { run, summaries } = await open()
+      expect(await summaries(await run((op) => call(op, 'charge', { reference: undefined })))).toEqual([
+        expect.stringMatching(/^The order was charged once.*other charges for it cannot be found\.$/),
+      ])
+    })
+
+    test.for(MODES)('a payment page is no charge, and its payment counts once: %s', async ([, keys]) => {
+      const { opened, once, admin, summaries } = await open(keys)
+      const refund = once.defineRefund('refund', {
+        handler: (op, { id }) =>
+          id.startsWith('cs_')
+            ? unpaid()
+            : call(op, 'refund', { reference: 'return', direction: 'refund' }, { id: `re_${id}` }),
+      })
+      const checkout = once.define('checkout', {
+        key: (order: string) => order,
+        whenUnused: { paid: refund },
+        async handler(op, order) {
+          const facts = { amount: 1250, currency: 'EUR', reference: order, direction: 'in' } as const
+          const page = { request: null, delivery: 'at-most-once', facts, call: () => ({ id: `cs_${order}` }) } as const
+          await op.effect('open', { ...page, undo: refund })
+          return (await op.waitFor('paid', { timeoutMs: 60_000 })).timedOut ? rejected('UNPAID') : null
+        },
+      })
+      const orders = ['paid', 'abandoned', 'late']
+      for (const order of orders) await checkout.add(order)
+      await workAll({ once })
+      await checkout.deliver('paid', 'paid', 'pi_paid')
+      await opened.advance(120_000)
+      await workAll({ once })
+      await checkout.deliver('late', 'paid', 'pi_late')
+      await workAll({ once })
+      const all = async () =>
+        (await Promise.all(orders.map((order) => summaries(identify('checkout', order).id)))).flat()
+      expect(await all()).toEqual([
+        'paid was charged once: 12.50 EUR. No refund was found.',
+        'abandoned was not charged.',
+        'late was charged once: 12.50 EUR. One refund took effect: 12.50 EUR.',
+      ])
+
+      await expect(refund.failed({ id: 'pi_late' }, 're_other')).rejects.toThrow('has not stored this failed refund')
+      const failed = () => refund.failed({ id: 'pi_late' }, 're_pi_late')
+      const rolledBack = once.transaction({ scope: 'hook', key: randomUUID(), payload: null }, () =>
+        failed().then(() => Promise.reject(new Error('later'))),
+      )
+      await expect(rolledBack).rejects.toThrow('later')
+      expect(await admin.unaccounted()).toEqual([])
+      await failed()
+      expect(await admin.unaccounted()).toMatchObject([{ effect: 'refund', cause: 'failed' }])
+      await admin.accountFor({ id: identify('refund', 'pi_late').id }, ANN)
+      await failed()
+      expect([await admin.unaccounted(), (await all())[2]]).toEqual([[], expect.stringContaining('One refund failed')])
+    })
+
+    test('a charge before the wait for a payment by hand counts when its job has succeeded', async () => {
+      const { once, summaries } = await open()
+      const refund = once.defineRefund('refund', { handler() {} })
+      const billing = once.define('bill', {
+        key: (invoice: string) => invoice,
+        whenUnused: { paid: refund },
+        async handler(op, invoice) {
+          await call(op, 'charge', { reference: invoice }, { id: `ch_${invoice}` })
+          const paid = await op.waitFor<{ id: string }>('paid', { timeoutMs: 0 })
+          if (!paid.timedOut) await op.transaction('book', async () => void (await refund.add(paid.value)))
+        },
+      })
+      for (const invoice of ['plain', 'both']) await billing.add(invoice)
+      await billing.deliver('both', 'paid', 'pi_by_hand')
+      await workAll({ once })
+      expect(await summaries(identify('bill', 'plain').id)).toEqual([
+        'plain was charged once: 12.50 EUR. No refund was found.',
+      ])
+      if (name !== 'memory')
+        expect((await summaries(identify('bill', 'both').id)).join()).toContain('both was charged twice')
+    })
+
     // That store compares no statements, and cannot list the kinds of its jobs.
     if (name === 'memory') return
 
@@ -125,6 +211,22 @@ describe.each([...searchedStores(sharedMongo), ['memory', memoryHarness] as [str
       await admin.accountForRows({ id, effect: 'charge', rows: null }, ANN)
       expect(await summaries(id)).toEqual(['order-1 was charged once: 12.50 EUR. No refund was found.'])
     })
+
+    test.for(MODES)(
+      'an accounted fee is no charge, and an accounted charge is found by its id: %s',
+      async ([, keys]) => {
+        const { once, admin, summaries } = await open(keys)
+        const id = await pay(once, 'order-1', { id: 'ch_1' })
+        const row = (providerId: string, amount: string) => ({ id: providerId, amount, currency: 'EUR' })
+        await admin.accountForRows({ id, effect: 'charge', rows: 2, row: row('fee_1', '0.35') }, ANN)
+        expect(await summaries(id)).toEqual([
+          expect.stringMatching(/^order-1 was charged once: 12.50 EUR\. .*: 0.35 EUR/),
+        ])
+        await admin.accountForRows({ id, effect: 'charge', rows: 3, row: row('ch_2', '12.50') }, ANN)
+        const [hit] = (await admin.find('ch_2')).hits
+        expect(hit?.money?.[0]?.summary).toMatch(/^order-1 was charged twice: 12.50 EUR and 12.50 EUR/)
+      },
+    )
 
     const CHECKOUTS = MODES.flatMap((mode) =>
       (['at-least-once', 'keyed'] as const).map((one) => [one, ...mode] as const),

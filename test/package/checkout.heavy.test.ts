@@ -193,7 +193,7 @@ describe('a webhook', () => {
     expect(shop.standIn.refunds).toHaveLength(1)
   })
 
-  test('about an unknown order or a returned refund is retried and listed, and one about another product is ignored', async () => {
+  test('about an unknown order or refund is retried and listed, and one about another product is ignored', async () => {
     const { shop } = await waiting('pm_card_visa')
     const paid = lastEvent(shop)
     const about = (id: string, metadata: Record<string, string>) => ({
@@ -202,7 +202,7 @@ describe('a webhook', () => {
       data: { object: { ...paid.data.object, metadata } },
     })
     await shop.work(16)
-    shop.standIn.bounce(shop.standIn.refunds[0] as Refund)
+    shop.standIn.bounce({ ...(shop.standIn.refunds[0] as Refund), id: 're_of_the_dashboard' })
     const events = [about('evt_other', {}), about('evt_unknown', { seat_order: 'unknown' }), lastEvent(shop)]
     expect(await shop.deliver(events)).toEqual([200, 500, 500])
     await shop.deliver([...events, ...events, ...events])

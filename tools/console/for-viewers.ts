@@ -32,7 +32,7 @@ export const FOR_VIEWERS: Filters = {
       })),
       money: hit.money?.map(withoutAmounts),
     }))
-    return { ...found, hits }
+    return { ...found, hits, money: found.money?.map(withoutAmounts) }
   },
   story(given) {
     const story = withBareMoney(given)

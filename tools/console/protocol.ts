@@ -254,7 +254,12 @@ export type Act =
       readonly againstEvidence?: boolean | undefined
     }
   /** With `isDelayed`, the page calls it "Run now". */
-  | { readonly act: 'redrive'; readonly id: string; readonly isDelayed?: boolean | undefined }
+  | {
+      readonly act: 'redrive'
+      readonly id: string
+      readonly isDelayed?: boolean | undefined
+      readonly override?: boolean | undefined
+    }
   /** `value` is JSON text. */
   | { readonly act: 'signal'; readonly id: string; readonly name: string; readonly value?: string | undefined }
   | { readonly act: 'acceptChanged'; readonly id: string }
@@ -318,6 +323,7 @@ export interface Bulk {
   /** For `account`: the entries that its dry run has counted. */
   readonly marks?: readonly string[] | undefined
   readonly resend?: boolean | undefined
+  readonly override?: boolean | undefined
   /** Random, for `stop`. */
   readonly ticket?: string | undefined
   /** May be empty in a dry run. */

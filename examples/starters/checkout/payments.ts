@@ -69,6 +69,7 @@ export function paymentsAt(stripe: Stripe) {
   const secretOf = async (payment: string) => (await stripe.paymentIntents.retrieve(payment)).client_secret
   /** A thin event has only the payment's id. */
   const orderOf = async (payment: string) => (await stripe.paymentIntents.retrieve(payment)).metadata.seat_order
+  const paymentOf = async (refund: string) => (await stripe.refunds.retrieve(refund)).payment_intent as string
 
-  return { open, close, refund, secretOf, orderOf }
+  return { open, close, refund, secretOf, orderOf, paymentOf }
 }

@@ -1,5 +1,5 @@
 /** A shop that holds a seat while its customer pays. Each payment ends with a seat or a refund. */
-import { createOnce, type Duration, rejected } from 'effectively-once'
+import { createOnce, type Duration, rejected, unpaid } from 'effectively-once'
 import { idempotency, onceOf, webhook } from 'effectively-once/hono'
 import { postgres } from 'effectively-once/postgres'
 import { type StripeThinEvent, stripe } from 'effectively-once/webhooks'
@@ -40,7 +40,7 @@ export async function openShop(settings: Settings) {
     async handler(op, { id }) {
       for (let look = 1; ; look++) {
         const { status, amount } = await op.effect(`close-${look}`, payments.close(id))
-        if (status === 'canceled') return null
+        if (status === 'canceled') return unpaid()
         if (status === 'succeeded') return await op.effect('refund', payments.refund(id, amount))
         // A payment that is `processing` can be neither cancelled nor refunded.
         await op.sleep(`rest-${look}`, { seconds: Math.min(2 ** look, 6 * 3600) })
@@ -79,9 +79,7 @@ export async function openShop(settings: Settings) {
   async function onPaid(id: string, order: string | undefined) {
     if (order) await checkout.deliver(order, 'paid', id) // without an order, it pays for something else
   }
-  function onReturned() {
-    throw new Error('The bank has returned a refund. Pay the customer in another way.')
-  }
+  const relatedId = (event: unknown) => String((event as StripeThinEvent).related_object?.id)
   // Both styles may report one payment, and `deliver` drops the repeat. So the event's own id is enough.
   const from = stripe({ secrets: webhookSecret, id: ({ payload }) => payload.id })
   const hooks = webhook(
@@ -90,11 +88,14 @@ export async function openShop(settings: Settings) {
     {
       'payment_intent.succeeded': ({ payload: { data } }) => onPaid(data.object.id, data.object.metadata.seat_order),
       'v1.payment_intent.succeeded': async ({ payload }) => {
-        const id = String((payload as StripeThinEvent).related_object?.id)
+        const id = relatedId(payload)
         await onPaid(id, await payments.orderOf(id))
       },
-      'refund.failed': onReturned,
-      'v1.refund.failed': onReturned,
+      'refund.failed': ({ payload: { data } }) => refund.failed({ id: data.object.payment_intent }, data.object.id),
+      'v1.refund.failed': async ({ payload }) => {
+        const id = relatedId(payload)
+        await refund.failed({ id: await payments.paymentOf(id) }, id)
+      },
     },
   )
   // #endregion

@@ -138,6 +138,8 @@ export class StandIn {
     if (call === 'GET /v1/payment_intents') return pageOf(this.intents, form)
     if (call === 'GET /v1/events') return pageOf(this.events, form)
     if (call.startsWith('GET /v2/core/events/')) return this.#wholeEvent(call)
+    const refund = this.refunds.find((one) => call === `GET /v1/refunds/${one.id}`)
+    if (refund !== undefined) return [200, refund]
     const id = /pi_\w+/.exec(call)?.[0] ?? form.get('payment_intent')
     const intent = this.intents.find((one) => one.id === id)
     if (intent === undefined) return refusal(404, 'resource_missing')

@@ -69,7 +69,7 @@ export function actSentence(entry: AuditEntry & { readonly detail?: string | nul
   const { act, actor, reason, detail } = entry
   const undone = /^\w+\.(\w+)\.undo$/.exec(act)?.[1]
   const deed = DEEDS.get(act) ?? (undone === undefined ? `did ${act}` : `took back the ${undone}`)
-  const { messageId, quarantine, proof, run, forMs, ticks } = Object(JSON.parse(detail ?? '{}')) as Record<
+  const { messageId, quarantine, proof, run, forMs, ticks, override } = Object(JSON.parse(detail ?? '{}')) as Record<
     string,
     unknown
   >
@@ -80,6 +80,7 @@ export function actSentence(entry: AuditEntry & { readonly detail?: string | nul
     typeof run === 'string' && run,
     typeof forMs === 'number' && `for ${age(forMs)}`,
     typeof ticks === 'string' && `(${ticks})`,
+    override === true && 'with an override',
     // `undo` takes this number.
     (typeof quarantine === 'string' || typeof quarantine === 'number') && `(ID ${quarantine})`,
   ]

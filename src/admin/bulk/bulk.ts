@@ -18,6 +18,7 @@ import { countPlaces } from '../failure-source-lines.ts'
 import { hasCompensatedFailure } from '../operation-advice.ts'
 import { cancel } from '../repair/cancel.ts'
 import { MadePayouts } from '../repair/made-payouts.ts'
+import { PaidReferences } from '../repair/paid-references.ts'
 import { discardMessages, sendBack } from '../repair/quarantine.ts'
 import { redrive } from '../repair/redrive.ts'
 import { rerunOfMany } from '../repair/rerun.ts'
@@ -29,7 +30,7 @@ import { type BulkItem, itemOf, parkedPages, type Row, readRows } from './rows.t
 export type { BulkItem }
 
 export interface BulkOptions extends Act, PaceOptions {
-  /** For a redrive from the quarantine of the inbox, as in `redriveMessages`. Default false. */
+  /** For a redrive of operations or from the quarantine of the inbox, as in `redrive` and `redriveMessages`. Default false. */
   readonly override?: boolean | undefined
   /** For a discard, as in `discardMessages`. Default false. */
   readonly final?: boolean | undefined
@@ -43,6 +44,8 @@ export interface BulkOptions extends Act, PaceOptions {
 export interface BulkReport extends PacedReport<BulkItem> {
   /** The rows that match, but were redriven with this reason before. `total` does not include them. */
   readonly redrivenBefore: number
+  /** The operations whose redrive would charge a paid reference. `total` includes them only with `override`. */
+  readonly paid?: number | undefined
   /** The time of the newest row of `total`, or 0. After a dry run, a later `toMs` keeps newer rows out of the act. */
   readonly newestMs?: number | undefined
   /** The rows of `total` by the file and line of their last error. Absent if none has one. */
@@ -68,7 +71,7 @@ export async function bulk<Tx>(
   const { shelves, isWaiting, takes } = selectionOf(act, filter, options.reason)
   const flag = act === 'discard' ? ['final'] : shelves[0] === 'inboxQuarantine' ? ['override'] : []
   if (act === 'cancel') flag.push('resend')
-  if (act === 'redrive' && filter.of === 'operations') flag.push('acceptChanged')
+  if (act === 'redrive' && filter.of === 'operations') flag.push('acceptChanged', 'override')
   refuseUnknownOptions(`${WHERE} ${act}`, options, ['actor', 'reason', ...BATCH_LIMIT_OPTIONS, ...flag])
   for (const name of ['final', 'override', 'resend', 'acceptChanged'] as const)
     flagOf(`${WHERE} ${name}`, options[name])
@@ -90,10 +93,13 @@ export async function bulk<Tx>(
   let hasCompensated = false
   let places: Record<string, number> | undefined
   const payouts = act === 'cancel' && limits.dryRun ? new MadePayouts(engine) : undefined
+  let paid: PaidReferences | undefined
   // The newest row that was counted. Rows that arrive later are left alone, so the act ends.
   let newestMs = 0
   async function* pages(): AsyncIterable<readonly Row[]> {
     passes += 1
+    const references = act === 'redrive' && filter.of === 'operations' ? new PaidReferences(engine) : undefined
+    paid ??= references
     for (const shelf of shelves) {
       for (let after: string | undefined, isFull = true; isFull;) {
         const page = { after, limit: PAGE_ROWS, reason: options.reason }
@@ -101,13 +107,15 @@ export async function bulk<Tx>(
         after = rows.at(-1)?.position
         isFull = rows.length === PAGE_ROWS
         const matching = rows.filter((row) => takes(shelf, row))
-        const open = matching.filter((row) => act !== 'redrive' || !row.wasRedriven)
+        const fresh = matching.filter((row) => act !== 'redrive' || !row.wasRedriven)
+        const charging = await references?.among(fresh.map(({ id }) => id))
+        const open = fresh.filter(({ id }) => options.override === true || charging?.has(id) !== true)
         if (passes === 1) {
           sawRefused ||= rows.some((row) => causeOf(shelf, row) === 'refused-call')
           hasCompensated ||= open.some(({ lastError }) => hasCompensatedFailure({ reason: lastError }))
           await payouts?.add(open.map(({ id }) => id))
           places = countPlaces(open, places)
-          redrivenBefore += matching.length - open.length
+          redrivenBefore += matching.length - fresh.length
           newestMs = Math.max(newestMs, ...open.map((row) => row.sinceMs))
         }
         // Without `bulk`, the time of a parked row is computed from its age, and varies between the passes.
@@ -138,12 +146,14 @@ export async function bulk<Tx>(
     sawRefused,
     hasCompensated,
     payouts: payouts?.lines,
+    paid,
+    override: options.override,
     canUndo,
     resend: options.resend,
     acceptChanged: options.acceptChanged,
     dryRun: limits.dryRun,
   })
-  return { ...counts, newestMs, ...(places && { places }), message }
+  return { ...counts, newestMs, ...(paid?.count && { paid: paid.count }), ...(places && { places }), message }
 }
 
 /** The rows of a batch are from one shelf. The answers are in any order. */
@@ -160,7 +170,8 @@ async function actOn<Tx>(
   const padded = (answers: readonly string[]) => ids.map((_, index) => answers[index] ?? 'held')
   if (!shelf.includes('box')) {
     const answers: string[] = []
-    for (const row of rows) answers.push(await actOnOperation(engine, act, row, by, { resend, acceptChanged }))
+    for (const row of rows)
+      answers.push(await actOnOperation(engine, act, row, by, { resend, acceptChanged, override }))
     return answers
   }
   const box = shelf.startsWith('inbox') ? 'inbox' : 'outbox'
@@ -182,10 +193,15 @@ async function actOnOperation<Tx>(
   act: BulkAct,
   { id, shelf, version }: Row,
   by: Act,
-  { resend, acceptChanged }: Pick<BulkOptions, 'resend' | 'acceptChanged'>,
+  { resend, acceptChanged, override }: Pick<BulkOptions, 'resend' | 'acceptChanged' | 'override'>,
 ): Promise<string> {
-  if (shelf === 'refused') return await rerunOfMany(engine.store, id, by)
-  if (act === 'redrive') return await redrive(engine, { id }, { ...by, acceptChanged, ifVersion: version })
+  // A paced act may reach a row long after its page was read.
+  if (shelf === 'refused' && !override && (await new PaidReferences(engine).among([id])).size > 0) return 'paid'
+  if (shelf === 'refused') return await rerunOfMany(engine.store, id, { ...by, override })
+  if (act === 'redrive') {
+    const answer = await redrive(engine, { id }, { ...by, acceptChanged, override, ifVersion: version })
+    return answer === 'needsOverride' ? 'paid' : answer
+  }
   // A job that is being retried changes all the time, and is still meant.
   const answer = await cancel(
     engine,

@@ -13,7 +13,10 @@ import {
   CHANGE_ACCEPTED,
   callsAfterCancel,
   MESSAGE_REFUSED,
+  NEEDS_OVERRIDE,
+  PAID_ALREADY,
 } from '../repair/notices.ts'
+import type { PaidReferences } from '../repair/paid-references.ts'
 import type { PacedReport } from './batch-loop.ts'
 import type { BulkAct, BulkFilter } from './filter.ts'
 
@@ -28,6 +31,8 @@ interface Run {
   readonly hasCompensated: boolean
   /** Of the dry run of a cancel. */
   readonly payouts?: readonly string[] | undefined
+  readonly paid?: Pick<PaidReferences, 'count' | 'names'> | undefined
+  readonly override?: boolean | undefined
   readonly resend?: boolean | undefined
   readonly acceptChanged?: boolean | undefined
   readonly canUndo: boolean
@@ -40,6 +45,7 @@ const REFUSALS: Readonly<Record<string, string>> = {
   ...MESSAGE_REFUSED,
   ...NOT_RERUN,
   needsRetry: 'It is a request or once.run, which only a retry of its caller or `finish` continues.',
+  paid: `${PAID_ALREADY} ${NEEDS_OVERRIDE}`,
   final: CANNOT_BE_CANCELLED,
   changed: 'Another process has taken or changed it meanwhile.',
   held: 'A consumer or relay holds it, or has taken it meanwhile. Run this again; if it is still held, stop that process first.',
@@ -49,6 +55,12 @@ export function bulkNotice(report: PacedReport<unknown> & { readonly redrivenBef
   const { total, done, refused, stopped, redrivenBefore } = report
   const lines = [summary(report, run)]
   for (const [answer, count] of Object.entries(refused)) lines.push(`${count} ${answer}: ${REFUSALS[answer] ?? ''}`)
+  if (run.paid?.count) {
+    const what = `${run.paid.count} would charge a reference that another operation pays: ${run.paid.names}.`
+    lines.push(
+      run.override === true ? `${what} The override includes them.` : `${what} They are left out. ${NEEDS_OVERRIDE}`,
+    )
+  }
   if (redrivenBefore > 0) {
     lines.push(
       `${redrivenBefore} were redriven with this reason before, and are left out. Give another reason to redrive them again.`,

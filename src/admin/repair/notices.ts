@@ -78,6 +78,8 @@ export function notRedriven(
       return `Job ${id} was not redriven: it is already due. Check that a worker runs with its kind and version, and has room for it.`
     case 'notFound':
       return `There is no unfinished operation with this id. ${LIST} For a message add --outbox or --inbox.`
+    case 'needsOverride':
+      return `${PAID_ALREADY} ${NEEDS_OVERRIDE}`
     case 'busy':
       return BUSY
     case 'changed':
@@ -211,3 +213,9 @@ export function howToUndo(act: UndoableAct, subject: string, answer: UndoAnswer)
 }
 
 export const CANNOT_BE_CANCELLED = 'It has passed a final step, so no cancel can end it.'
+
+export const NEEDS_OVERRIDE = 'To charge all the same, add --override (`override: true`).'
+
+/** It leaves the reference and the amount out, which not every operator may see. */
+export const PAID_ALREADY =
+  'Another operation has paid the reference of its call, or is about to, and no refund has returned that.'

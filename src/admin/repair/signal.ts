@@ -17,6 +17,7 @@ import { checkVersion, unlessChanged } from '../evidence/version-check.ts'
 import { findId, type OperationReference } from '../reference.ts'
 import { ringOf } from './encrypted-proof.ts'
 import { CANCEL_ANSWERS, CANCEL_IS_FINAL } from './notices.ts'
+import { checkPaymentSignal } from './payment-signal.ts'
 import { explain } from './read-state-for-notice.ts'
 
 export interface SignalOptions extends VersionedActOptions, DryRunOptions {}
@@ -60,6 +61,7 @@ export async function signal<Tx>(
   }
   let answer: Answer = 'notFound'
   if (job?.kind && !hasCaller(job)) {
+    await checkPaymentSignal(engine, job, name, value)
     // A signal has no undo, and with `refusePlain` an unencrypted one would stop its job permanently.
     const ring = ringOf(engine, job.payload, payloadPlace(job.kind, job.scope))
     const sending = { ...given, id: job.id, kind: job.kind, ring }

@@ -14,8 +14,6 @@ import type { Hit, HitCall } from './query.ts'
 import { ifAllowed } from './shared-state.ts'
 
 const CALLS_MAX = 5_000
-/** Among more hits, the jobs are usually hits themselves. */
-const FOLLOWED_MAX = 5
 const LEVELS_MAX = 3
 const JOBS_MAX = 25
 
@@ -23,9 +21,9 @@ export async function withMoney(engine: Engine<unknown>, search: CallSearch, hit
   const ids = hits.map(({ id }) => id)
   const rows = Map.groupBy(await search.withFacts(ids, CALLS_MAX), ({ operation }) => operation)
   const jobs = new Map<string, readonly string[]>()
-  for (const id of hits.length > FOLLOWED_MAX ? [] : ids)
-    if (!rows.has(id)) jobs.set(id, (await ifAllowed(new Set(), 'links', () => jobsOf(engine, id))) ?? [])
-  const all = await moneyOf(engine, [...rows.keys(), ...[...jobs.values()].flat()], search.unsearched)
+  for (const id of ids)
+    if (!rows.has(id)) jobs.set(id, (await ifAllowed(new Set(), 'links', () => jobsOf(engine, search, id))) ?? [])
+  const all = await moneyOf(engine, [...ids, ...[...jobs.values()].flat()], search.unsearched)
   return hits.map((hit) => {
     const own = new Set([hit.id, ...(jobs.get(hit.id) ?? [])])
     const money = all.filter(({ calls, operations }) => calls.length > 0 && operations.some((id) => own.has(id)))
@@ -44,7 +42,7 @@ export async function withMoney(engine: Engine<unknown>, search: CallSearch, hit
 }
 
 /** A request has no call of its own if its job pays. */
-async function jobsOf({ store }: Engine<unknown>, first: string): Promise<string[]> {
+async function jobsOf({ store }: Engine<unknown>, search: CallSearch, first: string): Promise<string[]> {
   const inspector = await store.inspector?.()
   const found: string[] = []
   let level = [first]
@@ -56,6 +54,8 @@ async function jobsOf({ store }: Engine<unknown>, first: string): Promise<string
         if (link.part === 'job') next.push(link.id)
     }
     level = next.slice(0, JOBS_MAX - found.length)
+    if (level.length < next.length)
+      search.unsearched.add(`The money of only ${JOBS_MAX} jobs of an operation was checked.`)
     found.push(...level)
   }
   return found

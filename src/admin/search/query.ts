@@ -25,7 +25,7 @@ export type FindQuery =
   | { readonly scope: ScopeInput; readonly reference: string }
   | CustomerQuery
 
-/** The operations of one customer, newest first. Without `migrate({ index: 'scope' })`, only recent ones with a call. */
+/** The operations of one customer, newest first. A database from before 0.8.0 needs `migrate({ index: 'scope' })`, or has only recent ones with a call. */
 export interface CustomerQuery extends Partial<Record<keyof Period, number | undefined>> {
   readonly scope: ScopeInput
   /** Most hits. Default 100; 1 to 1_000. */
@@ -49,7 +49,7 @@ export interface Hit {
   readonly scope?: string | undefined
   /** The calls that have `facts`, oldest first, as far as the role and the keys of this process can read them. */
   readonly calls?: readonly HitCall[] | undefined
-  /** Of the orders of its calls. Among up to five hits, an operation without calls has those of its jobs. */
+  /** Of the orders of its calls. An operation without calls has those of its jobs. */
   readonly money?: readonly OrderMoney[] | undefined
 }
 
@@ -75,6 +75,8 @@ export interface Hits {
   readonly summary: string
   /** Sentences that name what could not be searched. If it is empty, nothing else matches. */
   readonly unsearched: readonly string[]
+  /** On the first page of a customer: the orders of later pages that were paid more than once. */
+  readonly money?: readonly OrderMoney[] | undefined
   /** Set if a customer has more operations in the period. */
   readonly after?: string | undefined
 }

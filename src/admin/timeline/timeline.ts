@@ -10,12 +10,12 @@ import { repeatEntries } from '../../domain/repeat/timeline-entries.ts'
 import { LINKS_MAX } from '../../domain/transaction/links.ts'
 import { describe, refuseUnknownOptions } from '../../shared/options.ts'
 import { RELATIVES_MAX } from '../inspection/children.ts'
-import { isRefund, type OrderMoney } from '../order-money.ts'
+import { isRefund, type MoneyCall, type OrderMoney } from '../order-money.ts'
 import { findId, isName } from '../reference.ts'
 import { moneyOf } from '../search/money/money.ts'
 import type { Hit } from '../search/query.ts'
 import { whyEachWaits } from '../waiting-job-advice.ts'
-import type { Entries } from './entry.ts'
+import type { Entries, TimelineEntry } from './entry.ts'
 import { HISTORY_MAX } from './history.ts'
 import { isOfBatch, type LinkedOperation } from './linked-operation.ts'
 import { LinkedRecords, MESSAGES_MAX, OPERATIONS_MAX, type RecordReference, STARTERS_MAX } from './linked-records.ts'
@@ -68,7 +68,7 @@ export async function timeline(engine: Engine<unknown>, reference: TimelineRefer
     engine.store,
     operations.flatMap(({ job }) => (job?.dueInMs === 0 ? job : [])),
   )
-  const entries = sorted(placed, others)
+  const entries = sorted(placed, others).map((entry) => withOpening(entry, money))
   const namedId = 'messageId' in named ? normalisedId(named.messageId) : undefined
   const message = records.messages.flatMap(({ hits = [] }) => hits).find(({ id }) => id === namedId)
   const parents = parentsIn(operations, 'id' in named ? named.id : undefined)
@@ -89,6 +89,14 @@ export async function timeline(engine: Engine<unknown>, reference: TimelineRefer
       ]),
     ],
   }
+}
+
+/** The step of such a call is done, but its money has not moved by that. */
+function withOpening(entry: TimelineEntry, money: readonly OrderMoney[]): TimelineEntry {
+  const { id, name, event } = entry
+  const opens = ({ operation, effect, openedId }: MoneyCall) => operation === id && effect === name && openedId
+  if (event !== 'applied' || !money.some(({ calls }) => calls.some(opens))) return entry
+  return { ...entry, event: 'opened', text: `the call ${name} opened a payment` }
 }
 
 function shownOf(all: readonly OrderMoney[], named: RecordReference): OrderMoney[] {

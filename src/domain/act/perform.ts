@@ -48,3 +48,8 @@ export function performSettled<Answer, Tx>(
 export function audited(by: Act | undefined, act: string, subject: string, detail: object = {}): AuditEntry[] {
   return by === undefined ? [] : [{ act, subject, actor: by.actor, reason: by.reason, detail: JSON.stringify(detail) }]
 }
+
+/** For the detail of an act's audit entry. */
+export function overrideOf({ override }: Act & { readonly override?: boolean | undefined }): object {
+  return override === true ? { override } : {}
+}

@@ -8,15 +8,16 @@ import type { PartAct, VersionedAct } from '../../contracts/store/admin-act.ts'
 import { type Changing, type Decision, type Write } from '../../contracts/store/job/job-changes.ts'
 import type { JobView } from '../../contracts/store/job/job-view.ts'
 import { asDetail, DUE_NOW, FRESH_BUDGET, hasOutcome, liveJob } from './job-facts.ts'
-import { audited, perform } from './perform.ts'
+import { audited, overrideOf, perform } from './perform.ts'
 
 /**
  * - `redriven`: a job is due. A request or `once.run` is no longer parked, and continues when its caller retries.
  * - `needsRetry`: a request or `once.run` that is not parked. Only its caller's retry continues it.
  * - `busy`: a process is working on it, or it is in `op.waitFor` or `op.sleep`.
  * - `alreadyDue`: the job only waits for a worker.
+ * - `needsOverride`: its call would charge a `facts.reference` that another operation has paid.
  */
-export type RedriveAnswer = 'redriven' | 'notFound' | 'busy' | 'needsRetry' | 'alreadyDue'
+export type RedriveAnswer = 'redriven' | 'notFound' | 'busy' | 'needsRetry' | 'alreadyDue' | 'needsOverride'
 
 export function redriveJob(jobs: Changing, id: string, act: VersionedAct, dryRun = false): Promise<RedriveAnswer> {
   const query = { doing: 'redriving an operation', id }
@@ -37,7 +38,7 @@ function decideRedrive(job: JobView | undefined, act: VersionedAct): Decision<Re
     { do: 'log', event: 'redriven', detail: asDetail(act.reason) },
     { do: 'remember', act: 'operation.redrive' },
   ]
-  const audit = audited(act, 'operation.redrive', id, { operation: state, claims, failures })
+  const audit = audited(act, 'operation.redrive', id, { operation: state, claims, failures, ...overrideOf(act) })
   return { answer: 'redriven', jobs: [{ id, writes }], audit }
 }
 

@@ -8,7 +8,7 @@ import type { Act, VersionedAct } from '../../contracts/store/admin-act.ts'
 import { type Changes, type Changing, type Decision, type Write } from '../../contracts/store/job/job-changes.ts'
 import type { JobView, View } from '../../contracts/store/job/job-view.ts'
 import { asDetail } from './job-facts.ts'
-import { audited, perform } from './perform.ts'
+import { audited, overrideOf, perform } from './perform.ts'
 
 /** `halfDone`: a new run would repeat a step. `outdated`: its key has a newer run. */
 export type RerunAnswer = 'redriven' | 'erased' | 'halfDone' | 'outdated' | 'notFound' | 'busy'
@@ -32,7 +32,7 @@ function decideRerun({ jobs: [job], listed }: View, runId: string, act: Act): De
   if (state === 'half-done' || listed.some(({ accountedAtMs }) => accountedAtMs === null)) return { answer: 'halfDone' }
   if (hasNewerRun) return { answer: 'outdated' }
   const writes: Write[] = [{ do: 'startRun', runId, keyId, reason: asDetail(act.reason) }]
-  const audit = audited(act, 'operation.rerun', job.id, { run: runId })
+  const audit = audited(act, 'operation.rerun', job.id, { run: runId, ...overrideOf(act) })
   return { answer: 'redriven', jobs: [{ id: job.id, writes }], audit }
 }
 

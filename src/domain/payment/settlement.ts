@@ -20,12 +20,15 @@ interface EndedStep {
  *
  * @returns The signals that may be settled, each with the test of its value.
  */
-export function settledBy(ended: readonly EndedStep[]): ReadonlyMap<string, (value: Paid) => boolean> {
+export function settledBy(
+  ended: readonly EndedStep[],
+  isUnpaid = false,
+): ReadonlyMap<string, (value: Paid) => boolean> {
   const settled = new Map<string, (value: Paid) => boolean>()
   const made = refundsAmong(ended, undefined)
   if (made === undefined) return settled
-  // A job without calls cannot have learnt that nothing was paid, so it is trusted.
-  const isTrusted = !ended.some(({ isCall }) => isCall)
+  // A job without calls is trusted to have refunded in another way, unless it says that nothing was paid.
+  const isTrusted = !isUnpaid && !ended.some(({ isCall }) => isCall)
   settled.set(UNDONE_CALL, ({ paid, moved }) => {
     const own = refundsAmong(ended, moved)
     return own !== undefined && (own.length > 0 || isTrusted || moved === undefined) && !isTooLittle(own, paid)

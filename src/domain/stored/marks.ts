@@ -24,6 +24,9 @@ export const PASSED_MARK = '#passed'
 /** A child, or a job below one, has begun a final step. */
 export const BELOW_MARK = '#final-below'
 
+/** A refund job has found that its payment was never made. */
+export const UNPAID_MARK = '#unpaid'
+
 export function markRow(name: string): NewStep {
   return { name, position: END_POSITION, type: 'memo', state: 'done', result: null, resultVersion: MARK_VERSION }
 }

@@ -68,7 +68,7 @@ describe.each(searchedStores(sharedMongo))('on %s', (_, harness) => {
     }
   })
 
-  test('with the index, pages list each operation of a customer in a period once', async () => {
+  test('in a new database, pages list each operation of a customer in a period once', async () => {
     const { once, opened } = await open()
     await store(once, ['acme', 'orders'], 'old')
     await opened.advance(3_600_000)
@@ -77,8 +77,7 @@ describe.each(searchedStores(sharedMongo))('on %s', (_, harness) => {
     for (const { scope, key } of [...wanted, { scope: 'acme-2', key: 'a' }]) await store(once, scope, key)
     const job = { scope: ['acme', 'pay'], key: 'job' }
     await once.define('pay', { handler: () => 1 }).start({ ...job, payload: null })
-    expect((await once.admin.find({ scope: 'acme' })).unsearched).toEqual([expect.stringContaining('--index scope')])
-    await once.migrate({ index: 'scope' })
+    expect((await once.admin.find({ scope: 'acme' })).unsearched).toEqual([])
     const query = { scope: 'acme', fromMs: Date.now() - 1_800_000, limit: 2 }
     let page = await once.admin.find(query)
     const listed = [...page.hits]

@@ -24,7 +24,7 @@ export function orderOf(shop: Shop, handler: (op: LiveOp<unknown>) => unknown, m
   return shop.define(handler, { ...naming, ...more })
 }
 
-export async function workAll({ once }: Shop): Promise<void> {
+export async function workAll({ once }: Pick<Shop, 'once'>): Promise<void> {
   const working = await once.work()
   await working.drain()
   await working.stop()

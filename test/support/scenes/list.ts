@@ -49,14 +49,18 @@ export async function onPostgres({ onTestFinished }: TestContext): Promise<Postg
   const database = await migratedDatabase()
   const pool = new pg.Pool({ connectionString: database.url })
   onTestFinished(() => pool.end().then(() => database.drop()))
-  const cli = async (...words: string[]) => {
+  return { ...sceneOn(postgres(pool) as Store<unknown>), pool, cli: cliOn(database.url) }
+}
+
+/** Runs the command in this process. */
+export function cliOn(url: string): PostgresScene['cli'] {
+  return async (...words) => {
     const lines: string[] = []
     const print = (text: string) => lines.push(text)
-    const io = { out: print, err: print, env: { DATABASE_URL: database.url }, cwd: process.cwd() }
+    const io = { out: print, err: print, env: { DATABASE_URL: url }, cwd: process.cwd() }
     const code = await run(words, '0.0.0', { ...io, signal: new AbortController().signal })
     return { code, out: lines.join('\n') }
   }
-  return { ...sceneOn(postgres(pool) as Store<unknown>), pool, cli }
 }
 
 export const UNTIL = { timeout: 60_000, interval: 20 }

@@ -24,6 +24,7 @@ test.concurrent('one hit is printed, several are listed, and an exact scope keep
   expect(JSON.parse((await show('--key', 'k-1', '--json')).out)).toMatchObject({ scope: '["acme"]', others: [{}, {}] })
   expect(await show('--key', 'k-2')).toEqual(said(1, /No such operation/))
   expect(await show('--key', 'k-1', '--from', '7d')).toEqual(said(2, /without --key/))
+  await scene.pool.query('drop index effectively_once.operation_scope')
   expect(await show('--from', '7d')).toEqual(said(1, /migrate --index scope/))
   await scene.cli('migrate', '--index', 'scope')
   const after = /--after (\S+)\./.exec((await show('--from', '7d', '--limit', '2')).out)?.[1] ?? ''
@@ -52,6 +53,7 @@ test.concurrent('in large tables, known names find what the sample lacks, and th
   // These rows come first by id and last by expiry, so the samples hold no others.
   const LOW = `lpad(to_hex(n), 32, '0')::uuid`
   await pool.query(`set search_path = effectively_once;
+    drop index operation_scope;
     insert into operation (id, token, state, fingerprint_mode, fingerprint, scope, outcome_version, expires_at)
     select ${LOW}, ${LOW}, 'succeeded', 'raw', '', '["t' || n || '","usual"]', 1, '2200-01-01' from generate_series(1, 1100) n;
     insert into inbox_quarantine (mark_id, consumer, source, fingerprint, reason, queue, topic, transport, body, received_at)

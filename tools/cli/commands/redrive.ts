@@ -13,14 +13,14 @@ import { type CliIo, UsageError } from '../io.ts'
 const NOTES = `
 Completed steps stay done. A job becomes due, but a request continues only when its caller retries. A message
 keeps its id, and its place if it blocks its key. --override can apply it twice. A filter leaves out operations that are
-\`expired\`, \`shared-id\`, \`other-secret\` or \`other-type\`, unless --cause names that reason.`
+\`expired\`, \`shared-id\`, \`other-secret\`, \`other-type\` or \`lost-final-step\`, unless --cause names that reason.`
 
 export function redrive(program: Command, io: CliIo): void {
   const what = 'let a parked or refused operation run again, or send messages back from quarantine'
   bulkOptions(actOptions(program.command('redrive [id...]').description(what)), 'redrive')
     .option(...OUTBOX)
     .option(...INBOX)
-    .option('--override', 'with --inbox: also if the consumer may have forgotten whether it processed the message')
+    .option('--override', 'also if it charges a paid reference, or if a consumer may have forgotten the message')
     .addOption(
       new Option('--refused', 'with --kind: all that a provider has refused; their customers may have paid since')
         .implies({ cause: 'refused' })
@@ -48,7 +48,7 @@ export function redrive(program: Command, io: CliIo): void {
         throw new UsageError('redrive takes one operation at a time; for messages add --outbox or --inbox')
       }
       await actOnOne('redriven', flags, io, (admin, act) =>
-        admin.redrive({ id }, { ...act, acceptChanged: flags.acceptChanged }),
+        admin.redrive({ id }, { ...act, acceptChanged: flags.acceptChanged, override: flags.override }),
       )
     })
 }
@@ -56,7 +56,7 @@ export function redrive(program: Command, io: CliIo): void {
 function quarantineReference(ids: readonly string[], flags: BulkFlags): QuarantineReference | undefined {
   const { outbox = false, inbox = false, override } = flags
   if (outbox && inbox) throw new UsageError('redrive takes --outbox or --inbox, not both')
-  if (override === true && !inbox) throw new UsageError('--override needs --inbox')
+  if (override === true && outbox) throw new UsageError('--override is not for --outbox')
   if (inbox) return { inbox: ids, override }
   return outbox ? { outbox: ids } : undefined
 }

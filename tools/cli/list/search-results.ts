@@ -6,14 +6,14 @@
 
 import type { OrderMoney } from '../../../src/admin/order-money.ts'
 import type { Hit, HitCall, Hits } from '../../../src/admin/search/query.ts'
+import { toldOrders } from '../../../src/admin/search/told-orders.ts'
 import { command, flattened, type NextStep, paragraphs, tableText } from '../table.ts'
 
 const instant = (ms: number | undefined) => (ms === undefined ? undefined : new Date(ms).toISOString())
 
-const ORDERS_TOLD = 3
 const CALL_COLUMNS = ['CALL', 'REFERENCE', 'AMOUNT', 'NOTE']
 
-export function hitsText({ hits, summary, unsearched, after }: Hits, withMoney = true): string {
+export function hitsText({ hits, money, summary, unsearched, after }: Hits, withMoney = true): string {
   const more: NextStep[] = after === undefined ? [] : [[`There are more. For the next page, add --after ${after}`]]
   const table = tableText({
     title: summary,
@@ -31,10 +31,7 @@ export function hitsText({ hits, summary, unsearched, after }: Hits, withMoney =
     ),
     next: [['To see one of them', command('show ID')], ...more],
   })
-  const orders = new Set(hits.flatMap(({ money = [] }) => money))
-  // A customer's list has marks in its rows.
-  const told = [...orders].filter(({ isRepeated }) => isRepeated || orders.size <= ORDERS_TOLD)
-  return paragraphs([moneyText(withMoney ? told : []), table || summary, unsearched.join('\n')])
+  return paragraphs([moneyText(withMoney ? toldOrders({ hits, money }) : []), table || summary, unsearched.join('\n')])
 }
 
 export function moneyText(money: readonly OrderMoney[] = []): string {

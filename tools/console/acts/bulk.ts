@@ -50,6 +50,7 @@ const actOnMany: Run<'bulk'> = async ({ admin, person, signal }, given, onProgre
     ticket: optional(text),
     dryRun: optional(flag),
     resend: optional(flag),
+    override: optional(flag),
     marks: optional((versions) => given.act === 'account' && Array.isArray(versions)),
     limit: count,
     perSecond: count,
@@ -59,7 +60,8 @@ const actOnMany: Run<'bulk'> = async ({ admin, person, signal }, given, onProgre
   checkReason(reason)
   const options = { actor: person.name, reason, dryRun, limit, perSecond, onProgress, signal }
   if (given.act === 'account') return await accountForAll({ admin, person, signal }, given, options)
-  const flags = given.resend === undefined ? {} : { resend: given.resend }
+  const { resend, override } = given
+  const flags = { ...(resend !== undefined && { resend }), ...(override === true && { override }) }
   const report = await admin.bulk(given.act, given.filter, { ...options, ...flags })
   const counted = { ...countedOf(given, report), ...flags }
   return { ...report, message: inPageWords(report.message).join('\n'), counted, command: bulkCommand(counted, person) }

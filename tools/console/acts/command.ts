@@ -32,7 +32,7 @@ export function commandOf(act: Act, person: Person, version: string | null): str
       return on('finish', act.id, { job: act.job || 'KIND', payload, status: act.status })
     }
     case 'redrive':
-      return on(act.act, act.id)
+      return on(act.act, act.id, { override: act.override })
     case 'signal':
       return on(`signal ${shellWord(act.id)}`, act.name, {
         value: act.value ? oneLine(jsonOf('value', act.value)) : 'JSON',
@@ -62,7 +62,7 @@ export function commandOf(act: Act, person: Person, version: string | null): str
 }
 
 /** For a dry run too it is the command of the act, as in a preview. */
-export function bulkCommand({ act, filter, limit, perSecond, resend }: Bulk, person: Person): string {
+export function bulkCommand({ act, filter, limit, perSecond, resend, override }: Bulk, person: Person): string {
   const { of, waiting, cause, error, kind, topic, exact, consumer, fromMs, toMs, effect } = filter
   if (act === 'account') {
     const entries = effect === undefined ? { refused: true, kind } : { all: true, effect }
@@ -84,6 +84,7 @@ export function bulkCommand({ act, filter, limit, perSecond, resend }: Bulk, per
       limit,
       rate: perSecond,
       'no-resend': resend === false,
+      override,
     },
     person,
   )

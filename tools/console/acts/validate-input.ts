@@ -29,7 +29,7 @@ const PAUSABLE = { part: oneOf('kind', 'listener', 'consumer'), name: text }
 const PROOF = { proof: optional(oneOf('found', 'notApplied')), result: optional(text), againstEvidence: optional(flag) }
 const ACTS: Readonly<Record<Act['act'], Shape>> = {
   resolve: { id: text, effect: optional(text), ...PROOF },
-  redrive: { id: text, isDelayed: optional(flag) },
+  redrive: { id: text, isDelayed: optional(flag), override: optional(flag) },
   signal: { id: text, name: text, value: optional(text) },
   acceptChanged: { id: text },
   cancel: { id: text, resend: optional(flag) },

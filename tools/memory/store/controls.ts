@@ -23,7 +23,7 @@ export interface ControlRow {
   everyMs?: number | undefined
   scopeEveryMs?: number | undefined
   lastScope?: string
-  hasFinalSteps?: true
+  notes?: Set<string>
   /** By scope. */
   tenants?: Map<string, TenantLimit>
   turnsAtMs?: Map<string, number>

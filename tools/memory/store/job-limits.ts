@@ -40,12 +40,13 @@ export class MemoryLimits implements KindControls {
     return this.hasPause(name)
   }
 
-  async noteFinalSteps(name: string): Promise<void> {
-    this.#row(name).hasFinalSteps = true
+  async note(name: string, fact: string): Promise<void> {
+    const row = this.#row(name)
+    row.notes = new Set(row.notes).add(fact)
   }
 
-  async hasFinalSteps(name: string): Promise<boolean> {
-    return this.#row(name).hasFinalSteps === true
+  async notes(name: string): Promise<readonly string[]> {
+    return [...(this.#row(name).notes ?? [])]
   }
 
   async holdBack(name: string, forMs: number, cause: HoldCause): Promise<void> {

@@ -8,11 +8,14 @@ import type { CallRow } from '../../../contracts/store/admin/call-finder.ts'
 import type { OperationRow } from '../../../contracts/store/admin/finder.ts'
 import type { Engine } from '../../../domain/operation/engine.ts'
 import type { StoredFacts } from '../../../domain/payment/facts.ts'
+import { paymentSignalsOf } from '../../../domain/stored/kind-notes.ts'
+import { hasMark, UNPAID_MARK } from '../../../domain/stored/marks.ts'
 import { describe } from '../../../shared/options.ts'
 import { isRefund, type OrderMoney, orderMoney } from '../../order-money.ts'
 import { checkId } from '../../reference.ts'
 import { type CallSearch, callSearch } from '../calls.ts'
 import { ifAllowed } from '../shared-state.ts'
+import { paymentOfRefundJob, readPayer } from './payer.ts'
 import { jobsOfPayments } from './refund-jobs.ts'
 import { type Call, type Result, resultsOf } from './results.ts'
 
@@ -31,15 +34,18 @@ export async function money(engine: Engine<unknown>, ids: readonly string[]): Pr
   return await moneyOf(engine, ids.map(checkId), new Set())
 }
 
-/** The orders for which these operations have a call with `facts`. Adds a sentence to `unsearched` for each gap. */
+/** The orders for which these operations have a call with `facts`, or are a refund job. Adds a sentence to `unsearched` for each gap. */
 export async function moneyOf(
   engine: Engine<unknown>,
   ids: readonly string[],
   unsearched: Set<string>,
 ): Promise<OrderMoney[]> {
-  const search = ids.length === 0 ? undefined : await callSearch(engine, unsearched)
+  const gaps = new Set<string>()
+  const search = ids.length === 0 ? undefined : await callSearch(engine, gaps)
   const read = search && (() => new Orders(engine, search).read(new Set(ids)))
-  return (read && (await ifAllowed(unsearched, 'references and amounts', read))) ?? []
+  const orders = (read && (await ifAllowed(gaps, 'references and amounts', read))) ?? []
+  for (const gap of gaps) unsearched.add(gap)
+  return orders
 }
 
 class Orders {
@@ -52,6 +58,11 @@ class Orders {
   /** By refund. */
   readonly #paymentIds = new Map<Call, string>()
   readonly #results = new Map<Call, Result[]>()
+  /** By kind. */
+  readonly #paymentSignals = new Map<string | undefined, readonly string[]>()
+  readonly #refundKinds = new Set<string>()
+  /** The ids of the payments that their refund jobs have declared unpaid, with their order. */
+  readonly #unpaid = new Map<string, Order>()
 
   constructor(engine: Engine<unknown>, search: CallSearch) {
     this.#engine = engine
@@ -60,8 +71,7 @@ class Orders {
 
   async read(ids: ReadonlySet<string>): Promise<OrderMoney[]> {
     const own = await this.#add([...ids])
-    // The reference of a refund may be the id of its payment.
-    const refunded = await this.#addMatching('result', referencesOf(own.filter(isRefund)))
+    const refunded = await this.#addRefunded([...ids].filter((id) => !this.#calls.get(id)?.some(isPayment)))
     await this.#addMatching('facts', referencesOf([...own, ...refunded]))
     this.#group()
     const near = new Set([...own, ...refunded].map((call) => this.#orders.get(call)))
@@ -82,8 +92,35 @@ class Orders {
       const results = calls.flatMap((call) =>
         (this.#results.get(call) ?? []).map((one) => ({ ...one, paymentId: this.#paymentIds.get(call) })),
       )
-      return orderMoney({ ...order, operations: [...operations] }, results)
+      const isNameless = order.reference === undefined && calls.some(({ direction }) => direction === 'in')
+      const gap = this.#search.unsearched.size > 0 ? 'unread' : isNameless ? 'reference' : undefined
+      const judged = results.map((result) => this.#withRefundJob(result, order, results))
+      return orderMoney({ ...order, operations: [...operations], ...(gap && { gap }) }, judged)
     })
+  }
+
+  /** A payment's refund job knows that it was never made, or else the amount of a payment without a call. */
+  #withRefundJob(result: Result, order: Order, all: readonly Result[]): Result {
+    const { providerId = '' } = result
+    if (result.result === 'open' && this.#unpaid.get(providerId) === order)
+      return { ...result, result: 'none', cause: 'unpaid' }
+    const refunds = all.filter(({ paymentId }) => paymentId === providerId)
+    return result.amount === undefined && refunds.length === 1 ? { ...result, amount: refunds[0]?.amount } : result
+  }
+
+  /** Returns the calls of the payments that these operations may refund: by their payer, their own key, or a refund's reference. */
+  async #addRefunded(ids: readonly string[]): Promise<Call[]> {
+    const { store } = this.#engine
+    const refunds = ids.flatMap((id) => this.#calls.get(id) ?? []).filter(isRefund)
+    const paymentIds = referencesOf(refunds)
+    const readPayers = async () => {
+      for (const id of new Set(refunds.map(({ operation }) => operation)))
+        paymentIds.push((await paymentOfRefundJob(store, this.#search, id)) ?? '')
+      const members = ids.length === 0 ? [] : await store.jobs.families.members(ids)
+      return members.flatMap(({ family }) => (family?.parentStartMs === undefined ? (family?.parent ?? []) : []))
+    }
+    const payers = (await ifAllowed(this.#search.unsearched, 'the payments of refund jobs', readPayers)) ?? []
+    return [...(await this.#add(payers)), ...(await this.#addMatching('result', paymentIds.filter(Boolean)))]
   }
 
   /** Returns the calls of these operations. */
@@ -120,11 +157,16 @@ class Orders {
     const payments = [...this.#results].flatMap(([call, results]) => {
       const [order, tenant] = [this.#orders.get(call) as Order, this.#tenantOf(call.operation)]
       const isWanted = orders.has(order) && !isRefund(call)
-      return results.flatMap(({ providerId }) => (isWanted && providerId ? { providerId, tenant, order } : []))
+      return (isWanted ? results : []).flatMap(({ providerId: paymentId = '', openedId }) =>
+        [...new Set([paymentId, openedId])].flatMap((providerId) =>
+          providerId ? { providerId, paymentId, tenant, order } : [],
+        ),
+      )
     })
     const byId = Map.groupBy(payments, ({ providerId }) => providerId)
-    const found = await jobsOfPayments(this.#engine, payments, this.#search.unsearched)
+    const found = await jobsOfPayments(this.#engine, this.#search, payments, this.#refundKinds)
     for (const [{ id, kind, state }, { order }] of found) order.paymentJobs.push({ id, kind, state })
+    await this.#readUnpaid(found)
     const jobs = new Map(found.map(([{ id }, payment]) => [id, payment]))
     await this.#add([...jobs.keys()])
     await this.#addMatching('facts', [...byId.keys()])
@@ -136,21 +178,41 @@ class Orders {
         const payment = jobs.get(id) ?? named
         const order = payment?.order ?? (paid.size === 1 ? [...paid][0] : undefined)
         if (order !== undefined) this.#orders.set(refund, order)
-        if (payment !== undefined) this.#paymentIds.set(refund, payment.providerId)
+        if (payment !== undefined) this.#paymentIds.set(refund, payment.paymentId)
       }
+    }
+  }
+
+  async #readUnpaid(jobs: readonly (readonly [OperationRow, { paymentId: string; order: Order }])[]): Promise<void> {
+    const results = [...this.#results.values()].flat()
+    const open = new Set(results.flatMap(({ result, providerId }) => (result === 'open' ? providerId : [])))
+    for (const [{ id }, { paymentId, order }] of jobs.filter(([, payment]) => open.has(payment.paymentId))) {
+      const read = () => this.#engine.store.jobs.steps(id, { mayLeaveOut: true, mayBeStale: true })
+      const steps = await ifAllowed(this.#search.unsearched, 'the results of calls', read)
+      if (hasMark(steps ?? [], UNPAID_MARK)) this.#unpaid.set(paymentId, order)
     }
   }
 
   /** One operation after the other, so that the application loses only one connection of its pool. */
   async #readResults(orders: ReadonlySet<Order | undefined>): Promise<void> {
-    for (const [id, calls] of this.#calls) {
-      const unread = calls.filter(
-        (call) => movesMoney(call) && orders.has(this.#orders.get(call)) && !this.#results.has(call),
-      )
-      if (unread.length === 0) continue
-      for (const [call, results] of await resultsOf(this.#engine.store, this.#search, id, unread))
+    const { store } = this.#engine
+    for (const [id, all] of this.#calls) {
+      const calls = all.filter(movesMoney)
+      if (!calls.some((call) => orders.has(this.#orders.get(call)) && !this.#results.has(call))) continue
+      const row = this.#operations.get(id) ?? { id, scope: '[]', state: 'processing' }
+      const payer = await readPayer(store, this.#search, row, await this.#signalsOf(row.kind))
+      for (const kind of payer.refundKinds) this.#refundKinds.add(kind)
+      for (const [call, results] of await resultsOf(store, this.#search, id, calls, payer))
         this.#results.set(call, results)
     }
+  }
+
+  async #signalsOf(kind: string | undefined): Promise<readonly string[]> {
+    if (kind === undefined || this.#paymentSignals.has(kind)) return this.#paymentSignals.get(kind) ?? []
+    const read = () => paymentSignalsOf(this.#engine.store.jobs.controls, kind)
+    const signals = (await ifAllowed(this.#search.unsearched, 'the payments of kinds', read)) ?? []
+    this.#paymentSignals.set(kind, signals)
+    return signals
   }
 
   /** The scope without its route or kind. Empty for a job whose scope is only its kind. */

@@ -7,6 +7,7 @@
 import type { OperationRow } from '../../../contracts/store/admin/finder.ts'
 import type { Engine } from '../../../domain/operation/engine.ts'
 import { uuidOf } from '../../../domain/operation/identity.ts'
+import type { CallSearch } from '../calls.ts'
 import { SAMPLE_ROWS, Search } from '../shared-state.ts'
 
 export interface Payment {
@@ -17,27 +18,33 @@ export interface Payment {
 
 const HASHES_MAX = 20_000
 
-/** Each job with such a key, and its payment. It may have another purpose, such as a receipt. */
+/** Each job with such a key, and its payment. It may have another purpose, such as a receipt. @param known - Kinds to try in any case. */
 export async function jobsOfPayments<One extends Payment>(
   engine: Engine<unknown>,
+  search: CallSearch,
   payments: readonly One[],
-  unsearched: Set<string>,
+  known: ReadonlySet<string>,
 ): Promise<(readonly [OperationRow, One])[]> {
-  const finder = payments.length === 0 ? undefined : await engine.store.finder?.()
-  if (finder === undefined) return []
-  const sampled = (await finder.sampleScopes(SAMPLE_ROWS)).values.map((scope) => JSON.parse(scope) as string[])
-  const workers = await new Search(engine, finder).namesOf('worker')
-  const kinds = new Set([...workers, ...sampled.flatMap((parts) => parts.slice(-1))])
+  if (payments.length === 0) return []
+  const kinds = known.union(await likelyKinds(engine))
   const tried = new Map<string, One>()
   for (const payment of payments) {
     if (tried.size > HASHES_MAX) {
-      unsearched.add('Refund jobs were searched only for the first payments.')
+      search.unsearched.add('Refund jobs were searched only for the first payments.')
       break
     }
     for (const kind of kinds) {
       for (const scope of [[kind], [...payment.tenant, kind]]) tried.set(uuidOf(scope, payment.providerId), payment)
     }
   }
-  const jobs = (await finder.operations([...tried.keys()])).filter(({ kind }) => kind !== undefined)
+  const jobs = (await search.finder.operations([...tried.keys()])).filter(({ kind }) => kind !== undefined)
   return jobs.map((job) => [job, tried.get(job.id) as One])
+}
+
+async function likelyKinds(engine: Engine<unknown>): Promise<Set<string>> {
+  const finder = await engine.store.finder?.()
+  if (finder === undefined) return new Set()
+  const sampled = (await finder.sampleScopes(SAMPLE_ROWS)).values.map((scope) => JSON.parse(scope) as string[])
+  const workers = await new Search(engine, finder).namesOf('worker')
+  return new Set([...workers, ...sampled.flatMap((parts) => parts.slice(-1))])
 }

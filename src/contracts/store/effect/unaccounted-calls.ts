@@ -23,6 +23,7 @@
  * - `children`: the step has started child jobs, and some have succeeded without an `undo`, or may still run.
  * - `signal`: the job took a signal, and ended before its handler had acted on it or compensated it. Also after a success.
  * - `open`: the operation has succeeded, and has booked a payment that was still open without reading its status.
+ * - `failed`: the call is a refund, whose provider has reported afterwards that it has failed.
  */
 export type LeftCause =
   | 'cancelled'
@@ -39,6 +40,7 @@ export type LeftCause =
   | 'children'
   | 'signal'
   | 'open'
+  | 'failed'
 
 export interface UnaccountedEffect {
   /** Id of the operation. Its record may have expired. */

@@ -36,9 +36,9 @@ export interface KindControls {
   holdBack(name: string, forMs: number, cause: HoldCause): Promise<void>
   /** Makes the next turn of this limit so much later. Called after a claim with that limit. */
   postpone(name: string, byMs: number): Promise<void>
-  /** Remembers that jobs of this kind, or jobs below them, take final steps. */
-  noteFinalSteps(name: string): Promise<void>
-  hasFinalSteps(name: string): Promise<boolean>
+  /** Remembers a fact about the code of a kind (../../../domain/stored/kind-notes.ts). */
+  note(name: string, fact: string): Promise<void>
+  notes(name: string): Promise<readonly string[]>
   /**
    * The kinds whose next turn is ahead, or has waited less than `TURN_TAKEN_MS`. Their due jobs lack no worker. With `perScope`, a
    * claim that finds no scope with room counts as a turn.

@@ -69,6 +69,7 @@ import { inheritPassed } from '../step/passed-time.ts'
 import { refundsBySignal } from '../step/refund-job.ts'
 import { tenantsOf } from '../tenant/set-limit.ts'
 import { deliveriesOf } from '../wait/deliver.ts'
+import { failedRefundsOf } from '../wait/failed-refund.ts'
 import { signalsOf } from '../wait/kind-methods.ts'
 import { handlerCountsOf, handlersOf } from './handlers.ts'
 
@@ -270,6 +271,7 @@ export function defineKind<Tx, Payload, Result>(
     },
     ...signalsOf(receiving),
     ...deliveriesOf(receiving),
+    ...(isRefund && failedRefundsOf(receiving)),
     ...tenantsOf(receiving, limit),
     ...readersOf<Tx, Result>(engine, settings, naming),
     cancel: (job) => cancelByKind(engine, wake, name, settings.retentionMs, naming, job),

@@ -18,11 +18,12 @@ import { cancelJob, voidCancel } from '../../act/cancel.ts'
 import { EffectRefused } from '../../effect/refused-error.ts'
 import { readStep, untilAnswered } from '../../effect/step-writes.ts'
 import { isCancelled } from '../../stored/cancel-flag.ts'
+import { hasFinalSteps } from '../../stored/kind-notes.ts'
 import { BELOW_MARK, FINAL_MARK, hasMark, PASSED_MARK } from '../../stored/marks.ts'
 import type { OwnerStore } from '../encryption/owner-engine.ts'
 import { jobWithMarks, unlessBusy } from '../family/marks-of-job.ts'
 import { outcomeOfCancelledJob } from '../step/cancelled-outcome.ts'
-import { controlOfFinalSteps, hasPassedFinalStep } from '../step/final-step.ts'
+import { hasPassedFinalStep } from '../step/final-step.ts'
 import type { OpRun } from '../step/op-run.ts'
 import { EndingPostponed } from './ending-postponed.ts'
 import { releaseAfterRefusal } from './provider-refusal.ts'
@@ -66,7 +67,7 @@ async function refuseFormerCode<Tx>({ port }: OpRun<Tx>): Promise<void> {
 }
 
 function isOfFinalKind<Tx>({ engine, port, settings }: OpRun<Tx>): Promise<boolean> {
-  return untilAnswered(port, () => engine.store.jobs.controls.hasFinalSteps(controlOfFinalSteps(settings.kind)))
+  return untilAnswered(port, () => hasFinalSteps(engine.store.jobs.controls, settings.kind))
 }
 
 /**

@@ -25,6 +25,7 @@ import { REJECTION_POSITION, type Rejection, storedRejection } from '../step/rej
 import type { Course } from './attempt-end.ts'
 import { type Claimed, subjectOf } from './claimed.ts'
 import { attemptNumber } from './failure-count.ts'
+import { notePayments } from './unused-payments.ts'
 import { reportSlow } from './warnings.ts'
 
 /** What all stages of an attempt share. */
@@ -64,6 +65,7 @@ export async function restoreRun<Tx>(attempt: OwnedAttempt<Tx>, handlerIndex: nu
   course.isCompensating = rejection !== undefined
   course.compensation = run.compensation
   if (canEmit(settings)) resumeOutput(run.port, rows)
+  if (settings.refunds !== undefined) await notePayments(run)
   return { run, rows, rejection }
 }
 

@@ -94,7 +94,7 @@ class HandlerRun<Tx> {
     run.history.end()
     if (run.waits === undefined) course.withoutWait = run
     else course.settled = run.waits.unsettled()
-    if (settings.isRefund === true) await settleRefund(run)
+    if (settings.isRefund === true) await settleRefund(run, ending.value)
     return ending
   }
 

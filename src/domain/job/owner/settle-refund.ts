@@ -8,13 +8,17 @@ import { SIGNAL_VERSION } from '../../../contracts/store/job/signal.ts'
 import { type EffectPort, readAgain, writeStep, writeVerdicts } from '../../effect/step-writes.ts'
 import type { Paid } from '../../payment/refund-signals.ts'
 import { settledBy } from '../../payment/settlement.ts'
+import { isUnpaid } from '../../payment/unpaid.ts'
+import { markRow, UNPAID_MARK } from '../../stored/marks.ts'
 import { signalName } from '../../stored/wait-names.ts'
 import type { OpRun } from '../step/op-run.ts'
 import { decodeSignal, encodeSignal } from '../step/signal-value-and-answers.ts'
 import { timeOutRow } from '../step/waits.ts'
 
-export async function settleRefund<Tx>({ port, op, finished: { ended } }: OpRun<Tx>): Promise<void> {
-  for (const [signal, isCovered] of settledBy(ended)) await settle(port, signal, op.key, isCovered)
+export async function settleRefund<Tx>({ port, op, finished: { ended } }: OpRun<Tx>, result: unknown): Promise<void> {
+  // The outcome says the same, but may be encrypted.
+  if (isUnpaid(result)) await writeStep(port, markRow(UNPAID_MARK))
+  for (const [signal, isCovered] of settledBy(ended, isUnpaid(result))) await settle(port, signal, op.key, isCovered)
 }
 
 /** If the signal has not come yet, this stores it, so that a later sender gets `repeated`. */

@@ -8,11 +8,21 @@
 import type { CompensationVerdict, CompensationVerdicts } from '../../../contracts/store/effect/uncompensated-steps.ts'
 import { readAgain, writeStep } from '../../effect/step-writes.ts'
 import { paymentIdIn } from '../../payment/refund-signals.ts'
+import { notePaymentSignals } from '../../stored/kind-notes.ts'
 import { signalName } from '../../stored/wait-names.ts'
 import type { OpRun } from '../step/op-run.ts'
 import { payerOf } from '../step/refund-job.ts'
 import { decodeSignal, isSignal } from '../step/signal-value-and-answers.ts'
 import { timeOutRow } from '../step/waits.ts'
+
+const noted = /* @__PURE__ */ new WeakSet<object>()
+
+/** Once in each process, so that operators' tools know which waits are for a payment. After a failure, the next attempt tries again. */
+export async function notePayments<Tx>({ engine, settings: { kind, refunds } }: OpRun<Tx>): Promise<void> {
+  if (refunds === undefined || noted.has(refunds)) return
+  noted.add(refunds)
+  await notePaymentSignals(engine.store.jobs.controls, kind, refunds.keys()).catch(() => noted.delete(refunds))
+}
 
 /**
  * Runs after the rejection is stored, and again after a crash. A wait without an end gets a time-out. A step is stored only once,

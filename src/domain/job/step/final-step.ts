@@ -13,10 +13,10 @@ import type { View } from '../../../contracts/store/job/job-view.ts'
 import { nextTurn } from '../../../shared/fake-timer-safe-waits.ts'
 import { cancelJob } from '../../act/cancel.ts'
 import { hasOutcome, isSurelyRejecting, liveJob } from '../../act/job-facts.ts'
-import { controlName } from '../../claim/limits.ts'
 import { type EffectPort, untilAnswered, writeStep } from '../../effect/step-writes.ts'
 import type { HeldLease } from '../../lease/lease.ts'
 import { isLivingParent } from '../../stored/causes.ts'
+import { noteFinalSteps } from '../../stored/kind-notes.ts'
 import { BELOW_MARK, FINAL_MARK, hasMark, markRow, PASSED_MARK } from '../../stored/marks.ts'
 import type { OwnerEngine } from '../encryption/owner-engine.ts'
 import { queryOfMarks, unlessBusy } from '../family/marks-of-job.ts'
@@ -38,11 +38,6 @@ export function hasPassedFinalStep({ notes }: HeldLease): boolean {
   return notes.hasMark(PASSED_MARK)
 }
 
-/** Routes and `once.run` have no kind, so they share a control. No defined kind has a colon. */
-export function controlOfFinalSteps(kind: string | null | undefined): string {
-  return typeof kind === 'string' ? controlName(kind) : 'requests:'
-}
-
 /** @returns whether the step is final. Call it before the step starts, because a replay may end there. */
 export function noteFinal<Tx>({ history, port }: Run<Tx>, option: boolean | undefined): boolean {
   if (option !== true || history.isOfCompensation) return false
@@ -56,7 +51,7 @@ export async function beginFinalStep<Tx>(run: Run<Tx>, name: string, isHalted: b
   if (hasPassedFinalStep(port.held)) return
   await storeMark(run, FINAL_MARK, JSON.stringify(name))
   try {
-    await untilAnswered(port, () => engine.store.jobs.controls.noteFinalSteps(controlOfFinalSteps(run.settings.kind)))
+    await untilAnswered(port, () => noteFinalSteps(engine.store.jobs.controls, run.settings.kind))
     if (!(await untilAnswered(port, () => markAncestors(run))) && !isHalted)
       await cancelChild(engine, port.held, port.retentionMs)
   } catch (error) {
@@ -114,7 +109,7 @@ async function markAncestors<Tx>({ engine, family }: Run<Tx>): Promise<boolean> 
     const [parent] = await jobs.families.members([below.parent ?? ''])
     if (parent === undefined || !isLivingParent(parent, below)) break
     const { found, kind } = unlessBusy(await jobs.change(queryOfMarks(parent.id), decideMark))
-    if (kind !== undefined) await jobs.controls.noteFinalSteps(controlOfFinalSteps(kind))
+    if (kind !== undefined) await noteFinalSteps(jobs.controls, kind)
     if (found !== 'marked') return found === 'last'
     seen.add(parent.id)
     below = parent.family

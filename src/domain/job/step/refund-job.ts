@@ -15,6 +15,7 @@ import { definedKind, type KeyedKind, type LiveKind, PARENT } from '../kind.ts'
 import { checkName } from '../naming/step-name.ts'
 import type { LeaseSettings, Payer, Refunds } from '../options.ts'
 import { isClosedByOperator } from '../start/start.ts'
+import type { FailedRefunds } from '../wait/failed-refund.ts'
 import type { SignalAnswer } from './signal-value-and-answers.ts'
 
 /** The options of `once.define`, without those that are the same for every refund kind. */
@@ -23,7 +24,7 @@ export interface RefundOptions<Tx, Payment, Result>
     OwnRefundOptions {}
 
 /** A kind from `once.defineRefund`. Later releases add members. */
-export interface LiveRefundKind<Tx, Payload, Result> extends KeyedKind<Tx, Payload, Result> {
+export interface LiveRefundKind<Tx, Payload, Result> extends KeyedKind<Tx, Payload, Result>, FailedRefunds<Payload> {
   readonly isRefund: true
 }
 

@@ -8,8 +8,7 @@ import { inOwnWords } from '../../../shared/error-name.ts'
 import { describe } from '../../../shared/options.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { identify, type ScopeInput } from '../../operation/identity.ts'
-import { writeJoined } from '../../operation/optional-store-methods.ts'
-import { admitLateCall, joinedOf, workInOwnStore } from '../../transaction/current-work.ts'
+import { joinedWrite } from '../../operation/joined-write.ts'
 import type { KindLimit } from '../kind-options/limit.ts'
 import { checkedScopeLimit, type ScopeLimit, tenantLimitOf } from '../kind-options/rate.ts'
 import type { Naming } from '../naming/naming.ts'
@@ -50,22 +49,7 @@ export function tenantsOf<Tx>({ engine, wake, kind, naming }: OfKind<Tx>, ofKind
     const key = 'any'
     const job = naming.ofReference(naming.options.scope === undefined ? { scope: tenant, key } : { tenant, key })
     const { scope } = identify(job.scope, key)
-    return (tx?: Tx) => engine.store.jobs.tenants.set(kind, scope, numbers, tx).then(() => true)
+    return (tx?: Tx) => engine.store.jobs.tenants.set(kind, scope, numbers, tx)
   }
-  return {
-    setLimit(tenant, limit) {
-      const own = workInOwnStore(engine)
-      const work = own?.open === true ? own : undefined
-      const call = async (turn?: Promise<unknown>): Promise<void> => {
-        const write = writerOf(tenant, limit)
-        await (turn ?? admitLateCall(own, name))
-        if (work === undefined) return await write().then(afterCommit)
-        const [tx, { postponed }] = [work.tx as Tx, joinedOf(work)]
-        // It must not overtake a postponed call for the same tenant.
-        const isWritten = postponed.length === 0 && (await writeJoined(engine.store, tx, write)) === true
-        if (!isWritten) postponed.push(async () => void (await write(tx)))
-      }
-      return work === undefined ? call() : joinedOf(work).run(call, { name, isMade: () => true, afterCommit })
-    },
-  }
+  return { setLimit: (tenant, limit) => joinedWrite(engine, name, () => writerOf(tenant, limit), afterCommit) }
 }

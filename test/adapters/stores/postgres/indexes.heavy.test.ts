@@ -16,7 +16,7 @@ const rows = (count: number) => `
   from generate_series(1, ${count}) n`
 const STATE = "select indisvalid from pg_index where indexrelid = to_regclass('effectively_once.operation_scope')"
 
-/** A database whose table of operations is too large to be locked. */
+/** A database without the optional index, whose table of operations is too large to be locked. */
 async function large() {
   const database = await migratedDatabase()
   const closers: (() => Promise<unknown>)[] = []
@@ -30,7 +30,7 @@ async function large() {
     return pool
   }
   const pool = poolOf()
-  await pool.query(rows(20_000))
+  await pool.query(`drop index effectively_once.operation_scope; ${rows(20_000)}`)
   const isValid = async (): Promise<unknown> => (await pool.query(STATE)).rows[0]?.indisvalid
   const openWriter = async () => {
     const client = await pool.connect()

@@ -208,6 +208,7 @@ describe('migrate', () => {
     const pool = poolOf()
     await migrate(pool)
     const [{ pid }] = (await admin.query('select pg_backend_pid() as pid')).rows
+    await admin.query('drop index effectively_once.operation_scope')
     await admin.query('begin; lock effectively_once.operation in row exclusive mode')
     const { indexes } = await migrate(pool, { index: 'scope', lockTimeoutMs: 50, waitMs: 200 })
     await admin.query('commit')

@@ -239,7 +239,7 @@ test('an encrypted error text is shown readable', async () => {
   expect((await groups('operations'))[0]?.lastError).toContain('RangeError')
 })
 
-test('a search finds a key with its customer however they are joined, and names the index only without a hit', async () => {
+test('a search finds a key with its customer however they are joined', async () => {
   const { once, admin, reads } = await open(POSTGRES)
   await once.transaction({ scope: ['acme', 'POST /pay'], key: 'order/4', payload: null }, async () => 1)
   await once.transaction({ scope: ['Big Co', 'POST /pay'], key: 'order-5', payload: null }, async () => 1)
@@ -249,8 +249,8 @@ test('a search finds a key with its customer however they are joined, and names 
   }
   await once.transaction({ scope: 'quotes', key: '"order-5"', payload: null }, async () => 1)
   expect((await reads.search(admin, { text: '"order-5"' })).hits).toMatchObject([{ name: 'quotes' }])
-  for (const text of ['""', 'acme', '[1] x', '[ x']) expect((await reads.search(admin, { text })).hits).toEqual([])
-  expect((await reads.search(admin, { text: 'acme' })).unsearched).toEqual([expect.stringContaining('--index scope')])
+  for (const text of ['""', '[1] x', '[ x']) expect((await reads.search(admin, { text })).hits).toEqual([])
+  expect(await reads.search(admin, { text: 'acme' })).toMatchObject({ hits: [{ name: 'POST /pay' }], unsearched: [] })
   await expect(reads.search(admin, { text: 'x'.repeat(1_001) })).rejects.toThrow('1 to 1000 characters')
 })
 

@@ -117,7 +117,7 @@ async function openShop(connectionString: string, closing: Closing): Promise<Sho
     closing.push(async () => kill())
     return { once, kill }
   }
-  await open().once.migrate({ index: 'scope' })
+  await open().once.migrate()
   await query(`create table "${schema}".books (book text not null, entry text not null)`)
   return { schema, provider: new Provider(), broker: memoryBroker(), open, query }
 }

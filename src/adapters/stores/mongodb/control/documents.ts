@@ -40,8 +40,8 @@ export interface ControlDocument {
   readonly revision?: string
   /** A tenant may have numbers of its own (../job/tenants.ts). */
   readonly hasTenants?: true
-  /** Jobs of the kind, or jobs below them, take final steps. */
-  readonly hasFinalSteps?: true
+  /** Facts about the code of the kind. */
+  readonly notes?: readonly string[]
   /** A provider's `Retry-After`. */
   readonly hold?: HoldCause & { readonly until: Date }
   /** The shared limit that the kind's last claim has used, and the time of that claim (../job/shares.ts). */

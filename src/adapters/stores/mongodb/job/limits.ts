@@ -84,16 +84,20 @@ export class MongoLimits implements KindControls {
     )
   }
 
-  async noteFinalSteps(name: string): Promise<void> {
+  async note(name: string, fact: string): Promise<void> {
     const database = this.#database
-    const update = { $set: { hasFinalSteps: true }, $setOnInsert: { format: CONTROL_FORMAT, part: 'kind', name } }
-    await database.run('noting a final step', () =>
+    const update = { $addToSet: { notes: fact }, $setOnInsert: { format: CONTROL_FORMAT, part: 'kind', name } }
+    await database.run(DOING, () =>
       database.collection(CONTROLS).updateOne({ _id: controlId('kind', name) }, update, { upsert: true }),
     )
   }
 
-  async hasFinalSteps(name: string): Promise<boolean> {
-    return (await this.#read({ _id: controlId('kind', name), hasFinalSteps: true })).length > 0
+  async notes(name: string): Promise<readonly string[]> {
+    const database = this.#database
+    const found = await database.run(DOING, () =>
+      database.collection(CONTROLS).findOne({ _id: controlId('kind', name) }),
+    )
+    return found?.notes ?? []
   }
 
   async held(limit: number): Promise<readonly HeldJobs[]> {

@@ -63,7 +63,7 @@ export async function listCall(
   database: MongoDatabase,
   session: MongoSession,
   { _id: operation, scope, job, now }: ReadLeased,
-  { name: effect, providerKey, applied }: WriteOf<'listCall'>,
+  { name: effect, providerKey, applied, cause }: WriteOf<'listCall'>,
 ): Promise<void> {
   const list = database.collection(UNACCOUNTED)
   const _id = JSON.stringify([job.life, effect, providerKey])
@@ -76,6 +76,7 @@ export async function listCall(
     effect,
     providerKey,
     applied,
+    ...(cause && { cause }),
     foundAt,
     accountedAt: null,
   }

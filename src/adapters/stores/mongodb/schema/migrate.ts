@@ -51,7 +51,7 @@ export async function migrate(
       commands.push({ shardCollection: `${databaseName}.${name}`, key: shardKey })
     }
     const indexes = (missing ?? collection.indexes).flatMap(({ optional, ...index }) =>
-      optional === undefined || asked.includes(optional) ? [index] : [],
+      optional === undefined || missing === undefined || asked.includes(optional) ? [index] : [],
     )
     if (indexes.length > 0) commands.push({ createIndexes: name, indexes })
   }

@@ -151,8 +151,9 @@ begin
       update :schema.step set request = null where operation_id = p_id and request is not null;
     when 'listCall' then
       v_has_listed := true;
-      insert into :schema.unaccounted as entry (operation_id, name, provider_key, begun_at, scope, applied)
-        select p_id, name, v_write ->> 'provider_key', created_at, v_job.scope, v_write ? 'applied'
+      insert into :schema.unaccounted as entry (operation_id, name, provider_key, begun_at, scope, applied, cause)
+        select p_id, name, v_write ->> 'provider_key', case when v_write ? 'cause' then v_job.created_at else created_at end, v_job.scope,
+          v_write ? 'applied', v_write ->> 'cause'
         from :schema.step where operation_id = p_id and name = v_write ->> 'name'
         on conflict on constraint unaccounted_pkey do update set applied = excluded.applied, accounted_at = null,
           found_at = case when entry.accounted_at is null then entry.found_at else excluded.found_at end;

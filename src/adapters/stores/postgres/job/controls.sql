@@ -29,12 +29,12 @@ where part = 'scope' and name = any(array(
 -- name: job.postpone
 update :schema.control set next_at = next_at + :byMs::float8 * interval '1 millisecond' where part = 'kind' and name = :name::text;
 
--- name: job.note_final_steps
-insert into :schema.control (part, name) values ('final', :name::text) on conflict do nothing;
+-- name: job.note
+insert into :schema.control (part, name) values ('note', :name::text || ' ' || :fact::text) on conflict do nothing;
 
--- name: job.has_final_steps
+-- name: job.notes
 -- prepared: no
-select from :schema.control where part = 'final' and name = :name::text;
+select name from :schema.control where part = 'note' and pg_catalog.starts_with(name, :name::text || ' ');
 
 -- name: job.held_back
 -- prepared: no

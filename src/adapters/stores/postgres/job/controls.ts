@@ -42,11 +42,12 @@ export function kindControls<C extends PgClient>(runner: StatementRunner<C>, sch
     async postpone(name, byMs) {
       await runner.ask(sql.postpone({ name, byMs }), 'counting the cost of a job')
     },
-    async noteFinalSteps(name) {
-      await runner.ask(sql.noteFinalSteps({ name }), 'noting a final step')
+    async note(name, fact) {
+      await runner.ask(sql.note({ name, fact }), 'writing the control of a kind')
     },
-    async hasFinalSteps(name) {
-      return (await runner.ask(sql.hasFinalSteps({ name }), 'reading the control of a kind')).rows.length > 0
+    async notes(name) {
+      const { rows } = await runner.ask(sql.notes({ name }), 'reading the control of a kind')
+      return rows.map((row) => String(row['name']).slice(name.length + 1))
     },
     async held(limit) {
       return (await runner.ask(sql.heldBack({ limit }), 'reading the limits of kinds')).rows.map(toHeld)

@@ -39,7 +39,7 @@ export const INDEX_FILES: readonly IndexFile[] = Object.entries(INDEXES).map(([f
   return { name, table, optional, sql }
 })
 
-/** An optional index is wanted if `asked` names it, or if it was begun. */
+/** An optional index is wanted if `asked` names it, if it was begun, or if its table is new. */
 export async function lackingIndexes(
   ask: (statement: PgStatement) => Promise<PgResult>,
   schema: string,
@@ -50,7 +50,8 @@ export async function lackingIndexes(
   return INDEX_FILES.flatMap((file) => {
     const row = rows.find(({ name }) => name === file.name) ?? {}
     const isInvalid = row['is_valid'] === false
-    const isWanted = file.optional === undefined || asked.includes(file.optional) || isInvalid
+    const isWanted =
+      file.optional === undefined || asked.includes(file.optional) || isInvalid || Number(row['bytes']) === 0
     if (row['is_valid'] === true || !isWanted) return []
     const [isOwner, isBuilding] = [row['is_owner'] === true, row['is_building'] === true]
     return [{ ...file, isInvalid, isOwner, isBuilding, tableBytes: Number(row['bytes']), pid: String(row['pid']) }]

@@ -1,5 +1,5 @@
 // Written by `npm run schema`, which raises the revision if the checksum of the functions has changed.
 export const REVISION = {
-  revision: 21,
-  checksum: '20121e88a4e1f1790c97ee766074a8575b50ae57b290d095ce190eeae52eee22',
+  revision: 22,
+  checksum: '04ebac86114554f86481373bbda9318622af367ef067f63b9496713d1ea108f0',
 }

@@ -44,9 +44,6 @@ async function emptyDatabase(): Promise<pg.Client> {
 
 async function filledDatabase(): Promise<pg.Client> {
   const client = await emptyDatabase()
-  await client.query(
-    readFileSync('sql/postgres/indexes/operation_scope.sql', 'utf8').replace(':schema', 'effectively_once'),
-  )
   await fillTables(client)
   // Our tables are small here. With this setting, which is usual on SSDs, their size does not decide against an index.
   await client.query('set random_page_cost = 1.1')
