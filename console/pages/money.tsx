@@ -7,7 +7,7 @@
 import type { MoneyCall, OrderMoney } from '../../src/admin/order-money.ts'
 import { linkToStory } from '../data/place.ts'
 import { counted, visible } from '../parts/format.ts'
-import { Badge, Name, Notice, type Tone } from '../parts/layout.tsx'
+import { Name, Notice, type Tone } from '../parts/layout.tsx'
 import { Time } from '../parts/time.tsx'
 
 const ORDERS_MAX = 3
@@ -53,14 +53,4 @@ function Call({ operation, effect, atMs, amount, currency, providerId, result }:
       {RESULTS[result]} · <Time atMs={atMs} /> {providerId && <Name text={providerId} />}
     </p>
   )
-}
-
-/** The order of one operation, for its row. */
-export function OrderOf({ money, id }: { readonly money: readonly OrderMoney[]; readonly id: string }) {
-  const own = money.filter(({ operations }) => operations.includes(id))
-  return own.slice(0, ORDERS_MAX).map(({ label, isRepeated }) => (
-    <p>
-      {visible(label)} {isRepeated && <Badge tone="bad">more than once</Badge>}
-    </p>
-  ))
 }

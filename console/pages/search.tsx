@@ -14,9 +14,10 @@ import { scopeParts, visible } from '../parts/format.ts'
 import { Icon } from '../parts/icon.tsx'
 import { Answered, Badge, Card, Empty, Facts, Gaps, Name, Page, Sentences } from '../parts/layout.tsx'
 import { State } from '../parts/states.tsx'
+import { OrderOf } from '../parts/subject.tsx'
 import { Table } from '../parts/table.tsx'
 import { Time } from '../parts/time.tsx'
-import { Money, OrderOf } from './money.tsx'
+import { Money } from './money.tsx'
 
 /** A customer's list has marks in its rows. */
 const ORDERS_TOLD = 3

@@ -46,6 +46,7 @@ import { resend } from './resend/requeue-published-events.ts'
 import { find } from './search/find.ts'
 import { listJobs } from './search/list-jobs.ts'
 import { money } from './search/money/money.ts'
+import { subjects } from './search/subjects.ts'
 import { timeline } from './timeline/timeline.ts'
 
 export function createAdminMethods<Tx>(
@@ -77,6 +78,7 @@ export function createAdminMethods<Tx>(
     unfinished: (filter) => listing(() => unfinished(engine, filter)),
     refused: (filter) => reading(() => refusedJobs(store, filter)),
     jobs: (filter) => reading(() => listJobs(engine, filter)),
+    subjects: (ids) => reading(() => subjects(store, ids)),
     history: (reference) => listing(() => history(engine, reference)),
     evidence: (...given) => reading(() => evidence(engine, ...given)),
     resolve: onOperation('resolve', resolve) as LiveAdmin['resolve'],

@@ -18,6 +18,7 @@ const LATER = [
   'unfinished',
   'refused',
   'jobs',
+  'subjects',
   'history',
   'evidence',
   'resolve',

@@ -261,6 +261,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'once.admin.find': reads(() => admin.find('missing')),
     'once.admin.timeline': reads(() => admin.timeline({ id: randomUUID() })),
     'once.admin.evidence': reads(() => admin.evidence(missing)),
+    'once.admin.subjects': reads(() => admin.subjects([crypto.randomUUID()])),
     'once.admin.audit': reads(() => admin.audit()),
     'once.admin.published': reads(() => admin.published()),
     'once.admin.compare': reads(() => admin.compare([], { effect: 'charge', fromMs: 0, toMs: 1 })),

@@ -8,7 +8,6 @@ import type { Position } from '../../contracts/store/admin/finder.ts'
 import { FIRST_ID, type JobPages, type JobRange, type PagedJob } from '../../contracts/store/admin/job-pages.ts'
 import { isAboutToPark } from '../../contracts/store/job/park.ts'
 import type { Wait } from '../../contracts/store/job/signal.ts'
-import { keyInPayload } from '../../domain/job/naming/key-in-payload.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import type { ScopeInput } from '../../domain/operation/identity.ts'
 import { referenceIn } from '../../domain/stored/call-hashes.ts'
@@ -16,6 +15,7 @@ import { mayBeLaterRun } from '../../domain/stored/runs-per-key.ts'
 import { withWait } from '../../domain/stored/wait-names.ts'
 import { choiceOption, describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
+import { keyInPayloadStart } from '../payload-start.ts'
 import { UUID } from '../reference.ts'
 import { withinScope } from '../scope-filter.ts'
 import { whyEachWaits, whyText } from '../waiting-job-advice.ts'
@@ -92,7 +92,6 @@ const WHERE = 'once.admin.jobs'
 const FURTHER_ROWS = [1_000, 9_000]
 const CALLS_MAX = 5_000
 const LAST_MICROS = Date.UTC(4000, 0) * 1_000
-const FIRST_MEMBER = /^\{"\w+":"(?:[^"\\]|\\.)*"/
 
 export async function listJobs(engine: Engine<unknown>, filter: JobsFilter = {}): Promise<JobsPage> {
   const { state, kind, isInScope, limit, after } = checked(filter)
@@ -198,7 +197,7 @@ function listed(job: PagedJob, payloadStart: string, reference: string | null, n
     kind: kind ?? '',
     scope,
     state: stateOf(job, nowMs),
-    key: keyInPayload(FIRST_MEMBER.exec(payloadStart)?.[0].concat('}') ?? null),
+    key: keyInPayloadStart(payloadStart),
     reference,
     createdAtMs,
     dueAtMs: job.state === 'processing' && !job.isHeld && !isAboutToPark(atMs - nowMs) ? atMs : null,

@@ -66,7 +66,7 @@ export async function timeline(engine: Engine<unknown>, reference: TimelineRefer
     : [`The store "${name}" keeps no links between operations, jobs and events.`]
   const whys = await whyEachWaits(
     engine.store,
-    operations.flatMap(({ job }) => (job?.dueInMs === 0 ? job : [])),
+    operations.flatMap(({ job }) => (typeof job?.dueInMs === 'number' ? job : [])),
   )
   const entries = sorted(placed, others)
   const namedId = 'messageId' in named ? normalisedId(named.messageId) : undefined
