@@ -8,10 +8,16 @@ import type { JobRecord } from '../contracts/store/job/job-store.ts'
 import type { Wait } from '../contracts/store/job/signal.ts'
 import type { Store } from '../contracts/store/store.ts'
 import { waitWords } from '../domain/job/step/suspend-for-wait.ts'
+import type { Pause } from '../domain/standstill/pauses.ts'
 import { obstaclesIn, type WhyWaiting, whyWaiting } from '../domain/standstill/why-waiting.ts'
 import { age } from './age-text.ts'
 
+/** The last two causes hold all work of a database. */
+export type Why = WhyWaiting | { readonly cause: 'other-cluster' | 'server-check' }
+
 const WAITS_FOR = {
+  'other-cluster': 'adopt or reset-copy, because this database is a copy',
+  'server-check': 'the check of a new server for lost commits',
   'older-run': 'an older run of its key, which is still running',
   limit: 'its turn under the limit of its kind',
   timed: 'the next call of once.work',
@@ -22,22 +28,36 @@ const WAITS_FOR = {
 export async function whyEachWaits(
   store: Store<unknown>,
   jobs: readonly (Pick<JobRecord, 'id' | 'kind' | 'version' | 'scope'> & Partial<Pick<JobRecord, 'behind'>>)[],
-): Promise<Map<string, WhyWaiting>> {
-  const whys = new Map<string, WhyWaiting>()
+): Promise<Map<string, Why>> {
+  const whys = new Map<string, Why>()
   if (jobs.length === 0) return whys
   const obstacles = await obstaclesIn(store)
+  const ofAll = await whyAllWait(store)
   for (const job of jobs) {
     const older = job.behind ? await store.jobs.find(job.behind) : undefined
     const isBehind = typeof older?.leaseLeftMs === 'number'
-    whys.set(job.id, whyWaiting(obstacles, { ...job, kind: job.kind ?? '', overdueMs: 0, isBehind }))
+    const why = whyWaiting(obstacles, { ...job, kind: job.kind ?? '', overdueMs: 0, isBehind })
+    whys.set(job.id, why.cause === 'paused' ? why : (ofAll ?? why))
   }
   return whys
 }
 
-export function whyText(why: WhyWaiting): string {
+/** A role that may not read these states still gets the other reasons. */
+async function whyAllWait(store: Store<unknown>): Promise<Why | undefined> {
+  const [inspector, lostCommits] = [await store.inspector?.(), await store.lostCommits?.()]
+  const states = await inspector?.standstills('transactions', { limit: 1, stillMs: 86_400_000 }).catch(() => [])
+  if (states?.some(({ state }) => state === 'other-cluster') === true) return { cause: 'other-cluster' }
+  return (await lostCommits?.checkMs().catch(() => undefined)) === undefined ? undefined : { cause: 'server-check' }
+}
+
+export function pauseText({ part, ageMs }: Pause): string {
+  return `its ${part} has been paused for ${age(ageMs)}`
+}
+
+export function whyText(why: Why): string {
   switch (why.cause) {
     case 'paused':
-      return `its kind has been paused for ${age(why.pause.ageMs)}`
+      return pauseText(why.pause)
     case 'retry-after': {
       const { scope, call, endsInMs = 0 } = why
       return `a Retry-After (${call}) holds its ${scope === undefined ? 'kind' : 'scope'} for ${age(endsInMs)} more`
@@ -46,6 +66,8 @@ export function whyText(why: WhyWaiting): string {
       return `the rate of its scope allows one job every ${age(why.everyMs ?? 0)}, and the next in ${age(why.endsInMs ?? 0)}`
     case 'per-scope':
       return `its scope runs as many jobs as limit.perScope allows: ${why.running}`
+    case 'other-cluster':
+    case 'server-check':
     case 'older-run':
     case 'limit':
     case 'timed':

@@ -5,12 +5,15 @@
  */
 
 import type { Engine } from '../../domain/operation/engine.ts'
+import { isAmong, type Pause, pausesIn } from '../../domain/standstill/pauses.ts'
 import { placeIn } from '../../domain/stored/failure-text.ts'
 import { actSentence } from '../audit/sentence.ts'
 import { act } from '../operation-advice.ts'
 import { messageHits, type PlacedRow, type Whereabouts, whereabouts } from '../search/messages.ts'
 import type { Hit } from '../search/query.ts'
 import { Search } from '../search/shared-state.ts'
+import { pauseText } from '../waiting-job-advice.ts'
+import { resumeOf } from './commands.ts'
 import type { Entries, TimelineEntry } from './entry.ts'
 
 export interface MessageEntries extends Entries {
@@ -23,6 +26,7 @@ const CAUSES: Readonly<Record<string, string>> = {
   returned: 'no queue takes its topic',
   refused: 'it was refused',
   unconfirmed: 'the broker did not confirm it',
+  untried: 'its turn has not come',
   behind: 'earlier messages of its ordering key come first',
   redriven: 'it was redriven',
   invalid: 'the broker can never take it',
@@ -49,6 +53,8 @@ export async function messageEntries(engine: Engine<unknown>, messageIds: readon
   if (inOutbox.size < new Set(messageIds).size) {
     search.unsearched.add('A relay keeps the events that it has published only with its option history.')
   }
+  const isWaiting = rows.some(({ place }) => place === 'waiting')
+  const pauses = (isWaiting && (await search.ifAllowed('pauses', () => pausesIn(engine.store)))) || []
   // An event that was sent again has several rows.
   const added = new Map(rows.filter(({ consumer }) => consumer === undefined).map((row) => [row.messageId, row]))
   const entries = [
@@ -58,7 +64,7 @@ export async function messageEntries(engine: Engine<unknown>, messageIds: readon
   ]
   return {
     entries: entries.sort((one, other) => (one.atMs ?? Number.MAX_VALUE) - (other.atMs ?? Number.MAX_VALUE)),
-    next: rows.flatMap((row) => nextOf(row).map((said) => entryOf(row, said))),
+    next: rows.flatMap((row) => nextOf(row, pauses).map((said) => entryOf(row, said))),
     unrecorded: [...search.unsearched],
     hits: messageHits({ rows, acts }),
   }
@@ -97,7 +103,7 @@ function pastOf(row: PlacedRow, sent: string | undefined): Said[] {
   }
 }
 
-function nextOf(row: PlacedRow): Said[] {
+function nextOf(row: PlacedRow, pauses: readonly Pause[]): Said[] {
   const { topic, reason, dueAtMs = 0 } = row
   // A row that sleeps until another one leaves has no time, or one that lies before its own.
   const atMs = dueAtMs < row.atMs || reason === 'no-handler' ? undefined : dueAtMs
@@ -120,7 +126,9 @@ function nextOf(row: PlacedRow): Said[] {
       return [forPerson(`${row.id} --outbox`)]
     case 'quarantined':
       return [{ ...forPerson(`${row.entryId} --inbox`), entryId: row.entryId }]
-    case 'waiting':
+    case 'waiting': {
+      const pause = pauses.find((one) => isAmong([one], { part: 'consumer', name: row.consumer ?? '' }))
+      if (pause !== undefined) return [pausedOf(row, pause)]
       return [
         row.isClaimed === true
           ? {
@@ -135,7 +143,20 @@ function nextOf(row: PlacedRow): Said[] {
               text: `The message ${topic} waits for the ${whoOf(row)}: ${causeOf(row)}.`,
             },
       ]
+    }
   }
+}
+
+/** A paused consumer keeps its claims, so a claim does not show that its handler runs. */
+function pausedOf(row: PlacedRow, pause: Pause): Said {
+  const also = row.isClaimed === true ? 'a handler that has begun finishes' : !isUntried(row) && causeOf(row)
+  const text = `The message ${row.topic} waits for the ${whoOf(row)}: ${pauseText(pause)}.${also ? ` Besides, ${also}.` : ''}`
+  return { event: 'paused', text, place: placeIn(row.lastError), commands: [resumeOf(pause)] }
+}
+
+/** Each new row of a listener has the reason `behind`, also without an ordering key. Only a row that sleeps is known to follow another. */
+function isUntried({ place, reason, dueAtMs = 0 }: PlacedRow): boolean {
+  return place === 'waiting' && reason === 'behind' && dueAtMs > 0
 }
 
 function actEntry(entry: Whereabouts['acts'][number]): TimelineEntry {
@@ -148,7 +169,8 @@ function whoOf({ consumer = '' }: Pick<PlacedRow, 'consumer'>): string {
   return consumer.startsWith('listener:') ? consumer.replace(':', ' ') : `consumer ${consumer}`
 }
 
-function causeOf({ reason = '', attempts = 0, lastError }: PlacedRow): string {
+function causeOf(row: PlacedRow): string {
+  const { reason = '', attempts = 0, lastError } = row
   const details = [attempts > 0 && `attempts: ${attempts}`, lastError && `last error: ${lastError}`].filter(Boolean)
-  return `${CAUSES[reason] ?? reason}${details.length === 0 ? '' : ` (${details.join(', ')})`}`
+  return `${CAUSES[isUntried(row) ? 'untried' : reason] ?? reason}${details.length === 0 ? '' : ` (${details.join(', ')})`}`
 }

@@ -6,7 +6,6 @@
 
 import type { JobRecord } from '../../contracts/store/job/job-store.ts'
 import { LOOKS_PROVEN } from '../../contracts/store/job/step-formats.ts'
-import type { WhyWaiting } from '../../domain/standstill/why-waiting.ts'
 import { isCancelled } from '../../domain/stored/cancel-flag.ts'
 import { age } from '../age-text.ts'
 import { awaitsCheck } from '../evidence/call-evidence.ts'
@@ -35,30 +34,28 @@ import {
   secondRefundStep,
 } from '../operation-advice.ts'
 import { heldSteps, isHeldEvent } from '../parked-webhook-advice.ts'
-import { openWait, waitText, whyText } from '../waiting-job-advice.ts'
+import { openWait, pauseText, type Why, waitText, whyText } from '../waiting-job-advice.ts'
+import { nameInCommand, resumeOf } from './commands.ts'
 import type { TimelineEntry } from './entry.ts'
 import { entryOf, type LinkedOperation, nounWithId } from './linked-operation.ts'
 
 type Next = readonly [event: string, advice: Advice, more?: Partial<TimelineEntry>]
 
-/** A placeholder, unless the name means the same in every shell. */
-const nameInCommand = (name: string) => (/^[a-z][\w.:-]*$/i.test(name) ? name : 'NAME')
-
 /** @param isAlone - The timeline has no other operation, so advice need not name this one. */
-export function nextOf(operation: LinkedOperation, why: WhyWaiting | undefined, isAlone: boolean): TimelineEntry[] {
+export function nextOf(operation: LinkedOperation, why: Why | undefined, isAlone: boolean): TimelineEntry[] {
   const { job, noun } = operation
   const named = (text: string) => (isAlone || text.includes(noun) ? text : `about ${nounWithId(operation)}: ${text}`)
   const cancelled: Next[] = isCancelled(job) ? [['compensates', CANCELLED_STEP]] : []
   return [
     ...cancelled,
-    ...(job === undefined ? accountStep(operation) : steps(operation, job, why)),
+    ...(job === undefined ? accountStep(operation) : [...steps(operation, job, why), ...pauseStep(noun, job, why)]),
     ...undoStep(operation),
   ].map(([event, [text, ...commands], more]) =>
     entryOf(operation, event, named(text), { ...more, ...(commands.length > 0 && { commands }) }),
   )
 }
 
-function steps(operation: LinkedOperation, job: JobRecord, why: WhyWaiting | undefined): Next[] {
+function steps(operation: LinkedOperation, job: JobRecord, why: Why | undefined): Next[] {
   const { id, steps, noun } = operation
   const { nowMs } = operation.lineage
   const { leaseLeftMs, dueInMs } = job
@@ -105,18 +102,25 @@ function steps(operation: LinkedOperation, job: JobRecord, why: WhyWaiting | und
   for (const advice of finalStepAdvice([job.reason])) next.push(['needsCare', advice])
   if (hasOtherCode(job)) next.push(['hasOtherCode', changedStep(id)])
   if (needsCaller(job)) next.push(['needsCaller', callerStep([job], id)])
-  if (why !== undefined) next.push(dueStep(noun, why, nowMs))
+  if (why !== undefined && dueInMs === 0) next.push(dueStep(noun, why, nowMs))
   else if (dueInMs !== null) {
-    next.push(['due', [`a worker can continue ${noun} in ${age(dueInMs)}`], { atMs: Math.round(nowMs + dueInMs) }])
+    const text = why?.cause === 'paused' ? `${noun} is due` : `a worker can continue ${noun}`
+    next.push(['due', [`${text} in ${age(dueInMs)}`], { atMs: Math.round(nowMs + dueInMs) }])
   }
   return next
 }
 
-function dueStep(noun: string, why: WhyWaiting, nowMs: number): Next {
+function dueStep(noun: string, why: Why, nowMs: number): Next {
   const reason = whyText(why)
   const text = `${noun} is due, ${reason.startsWith('waits') ? 'and' : 'but'} ${reason}`
-  if (why.cause === 'paused') return ['paused', [text, act(`resume --kind ${nameInCommand(why.pause.name)}`)]]
+  if (why.cause === 'paused') return ['paused', [text, resumeOf(why.pause)]]
   return ['due', [text], why.cause === 'retry-after' ? { atMs: Math.round(nowMs + (why.endsInMs ?? 0)) } : {}]
+}
+
+/** For a job that is not due yet. Its time or its signal alone would not let it continue. */
+function pauseStep(noun: string, { dueInMs, leaseLeftMs }: JobRecord, why: Why | undefined): Next[] {
+  if (why?.cause !== 'paused' || !dueInMs || leaseLeftMs !== null) return []
+  return [['paused', [`${noun} cannot continue until its pause ends: ${pauseText(why.pause)}`, resumeOf(why.pause)]]]
 }
 
 function accountStep({ id, listed, refused }: LinkedOperation): Next[] {

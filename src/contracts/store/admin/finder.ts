@@ -22,7 +22,7 @@ export interface MessageRow {
   readonly reason?: string | undefined
   readonly attempts?: number | undefined
   readonly lastError?: string | undefined
-  /** The next attempt, or the end of a claim. */
+  /** The next attempt, or the end of a claim. 0 while it sleeps behind an earlier message of its ordering key. */
   readonly dueAtMs?: number | undefined
   readonly isClaimed?: boolean | undefined
   /** Of the entry in the quarantine of the inbox. */

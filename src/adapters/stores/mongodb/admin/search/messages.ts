@@ -42,7 +42,7 @@ export function messageFinder(read: Read): Pick<Finder, 'messages' | 'hasMorePen
             ...HELD,
             id: '$_id',
             atMs: ms('receivedAt'),
-            dueAtMs: ms('dueAt'),
+            dueAtMs: { $cond: [{ $eq: ['$shelf', 'blocked'] }, 0, ms('dueAt')] },
             isClaimed: { $and: [{ $gt: ['$owner', null] }, { $gt: ['$dueAt', '$$NOW'] }] },
           },
         ],
