@@ -138,7 +138,7 @@ describe.each(Object.entries(STORES))('%s', (_name, harness) => {
     })
     const [last] = await audit({ subject: 'billing', limit: 1 })
     const [, messageId, inbox = ''] =
-      /^ann discarded the message (\S+) \(ID (\d+)\)\. Reason: fix 7$/.exec(`${last?.text}`) ?? []
+      /^ann discarded the message (\S+) of the topic \S+ \(ID (\d+)\)\. Reason: fix 7$/.exec(`${last?.text}`) ?? []
     expect(ids).toContain(messageId)
     expect(await admin.undo({ discard: { inbox } }, { actor: 'bob', reason: 'wrong' })).toBe('undone')
     const all = await audit()

@@ -5,6 +5,7 @@
  */
 
 import type { AuditEntry } from '../../contracts/store/admin/inspector.ts'
+import { finisherOf } from '../../domain/operation/unfinished-request-data.ts'
 import { age } from '../age-text.ts'
 
 const DEEDS: ReadonlyMap<string, string> = new Map(
@@ -64,19 +65,22 @@ const PROOFS: ReadonlyMap<unknown, string> = new Map(
   Object.entries({ done: 'to "found"', notApplied: 'to "not applied"', refused: 'to "refused"' }),
 )
 
-/** It quotes the actor, the reason and a message id, so escape it before it is shown. */
+/** It quotes the actor, the reason and stored names, so escape it before it is shown. */
 export function actSentence(entry: AuditEntry & { readonly detail?: string | null | undefined }): string {
   const { act, actor, reason, detail } = entry
   const undone = /^\w+\.(\w+)\.undo$/.exec(act)?.[1]
   const deed = DEEDS.get(act) ?? (undone === undefined ? `did ${act}` : `took back the ${undone}`)
-  const { messageId, quarantine, proof, run, forMs, ticks } = Object(JSON.parse(detail ?? '{}')) as Record<
-    string,
-    unknown
-  >
+  const named = Object(JSON.parse(detail ?? '{}')) as Record<string, unknown>
+  const { messageId, quarantine, proof, run, forMs, ticks, kind, topic, queue, providerKey, count } = named
   const words = [
     `${actor} ${deed}`,
     act === 'effect.resolve' && PROOFS.get(proof),
     typeof messageId === 'string' && messageId,
+    typeof topic === 'string' && `of the topic ${topic}`,
+    act === 'operation.finish' && typeof kind === 'string' && `of the kind ${finisherOf(kind) ?? kind}`,
+    typeof queue === 'string' && `into ${queue}`,
+    typeof providerKey === 'string' && `(provider key ${providerKey})`,
+    act === 'schedule.remove' && typeof count === 'number' && `(${count})`,
     typeof run === 'string' && run,
     typeof forMs === 'number' && `for ${age(forMs)}`,
     typeof ticks === 'string' && `(${ticks})`,

@@ -6,9 +6,8 @@
 
 import type { Pausable } from '../../domain/standstill/pauses.ts'
 import { age } from '../age-text.ts'
+import { listed } from '../known-names.ts'
 import type { WaitingJobs } from './waiting-jobs.ts'
-
-const NAMES_MAX = 20
 
 const EFFECTS: Readonly<Record<Pausable['part'], string>> = {
   kind: 'Its jobs wait, and a running job starts no new call. Calls that are under way finish.',
@@ -45,8 +44,4 @@ export function unknownLines({ part, name }: Pausable, known: readonly string[])
 
 export function notPausedLine({ part, name }: Pausable, pauses: readonly Pausable[]): string {
   return `The ${part} "${name}" is not paused. Paused: ${listed(pauses.map((one) => `${one.part} ${one.name}`))}.`
-}
-
-function listed(names: readonly string[]): string {
-  return (names.slice(0, NAMES_MAX).join(', ') || 'none') + (names.length > NAMES_MAX ? ' and more' : '')
 }

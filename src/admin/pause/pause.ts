@@ -5,14 +5,13 @@
  */
 
 import type { ControlStore } from '../../contracts/store/pauses-and-limits.ts'
-import { readSubscriptions } from '../../domain/listener/subscriptions.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
-import { formerRows } from '../../domain/process/read.ts'
 import { controlOf, type Pausable, pausableOf, pausesIn } from '../../domain/standstill/pauses.ts'
 import { integerOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
 import { type Duration, millisecondsOf } from '../../shared/time-values.ts'
 import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
 import { type ActOptions, checkAct } from '../actor-and-reason.ts'
+import { knownNames } from '../known-names.ts'
 import { explain } from '../repair/read-state-for-notice.ts'
 import { notPausedLine, pauseLines, resumeLines, unknownLines } from './notices.ts'
 import { type WaitingJobs, waitingJobs } from './waiting-jobs.ts'
@@ -95,32 +94,4 @@ function controlsOf(where: string, { store }: Engine<unknown>): Promise<ControlS
   if (store.controls === undefined)
     throw unsupportedByStore(new TypeError(`${where}: the store "${store.name}" has no pauses`))
   return store.controls()
-}
-
-/**
- * The kinds, listeners and consumers that have left a trace. Nothing registers them, so a real one may be missing. A source that
- * cannot be read is left out, because the pause is already stored.
- */
-async function knownNames(engine: Engine<unknown>, part: Pausable['part']): Promise<string[]> {
-  const { store, horizons, registry } = engine
-  // `once.inbox` is reported without a state, and does not obey.
-  const reported = async (as: string) =>
-    (await formerRows(store)).flatMap(({ parts }) =>
-      parts.filter((one) => one.part === as && (as === 'worker' || one.state)),
-    )
-  const sources: Record<typeof part, (() => Promise<readonly { readonly name: string }[] | undefined>)[]> = {
-    kind: [
-      async () =>
-        [...horizons.stated.values()].map(({ entryPoint }) => ({ name: /^Job "(.+)"$/.exec(entryPoint)?.[1] ?? '' })),
-      async () => (await (await store.jobPages?.())?.queues())?.queues.map(({ kind }) => ({ name: kind })),
-      async () =>
-        (await store.jobs.list({ states: ['unknown'], limit: 100 })).map(({ kind }) => ({ name: kind ?? '' })),
-      () => reported('worker'),
-    ],
-    listener: [async () => (await readSubscriptions(engine)).stored?.listeners],
-    consumer: [async () => registry.parts.filter(({ kind }) => kind === 'consumer'), () => reported('consumer')],
-  }
-  const found = await Promise.all(sources[part].map((read) => read().catch(() => undefined)))
-  const names = found.flatMap((all = []) => all.map(({ name }) => pausableOf({ part, name }).name))
-  return [...new Set(names)].filter((name) => name !== '').sort()
 }

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { listed } from '../known-names.ts'
 import { howToUndo } from './notices.ts'
 
 const REFUSALS = {
@@ -24,6 +25,13 @@ const REFUSALS = {
 
 export function refusedFinish(answer: keyof typeof REFUSALS): string[] {
   return [`${REFUSALS[answer]}. Nothing was changed`]
+}
+
+export const UNKNOWN_KIND = 'is not known, so perhaps no worker will take it'
+
+/** No refusal, because a kind whose worker has not run lately may have left no trace. */
+export function unknownKindLines(job: string, known: readonly string[]): string[] {
+  return known.includes(job) ? [] : [`The kind "${job}" ${UNKNOWN_KIND}. Known: ${listed(known)}.`]
 }
 
 interface Queued {

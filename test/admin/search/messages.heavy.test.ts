@@ -5,7 +5,14 @@ import { messageEntries } from '../../../src/admin/timeline/message-entries.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { markId } from '../../../src/domain/inbox/message/identity.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
-import { LEASE_MS, markOf, quarantineOf, waitingOf, withInbox } from '../../../tools/conformance/store/inbox-setup.ts'
+import {
+  deliveryOf,
+  LEASE_MS,
+  markOf,
+  quarantineOf,
+  waitingOf,
+  withInbox,
+} from '../../../tools/conformance/store/inbox-setup.ts'
 import { invalid, present, refusal, rowOf, withOutbox } from '../../../tools/conformance/store/outbox-setup.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { sharedMongo } from '../../support/mongodb.ts'
@@ -43,12 +50,26 @@ describe.each(searchedStores(sharedMongo))('on %s', (_, harness) => {
       expect(next[0]?.atMs).toBeGreaterThanOrEqual(present(entries[0]?.atMs) + 60_000)
       await onceOn(store).admin.discardMessages({ outbox: [bad.id] }, ANN)
       expect((await entriesOf(store, bad.id)).entries).toMatchObject([
-        { part: 'act', text: 'ann discarded the event. Reason: ticket 4711' },
+        { part: 'act', text: `ann discarded the event of the topic ${bad.topic}. Reason: ticket 4711` },
       ])
       const { admin } = onceOn(store)
       const named = await Promise.all(rows.map(({ id }) => admin.timeline({ messageId: id.toUpperCase() })))
       expect(named.map(({ message }) => message?.state)).toEqual(['published', 'parked', 'removed', 'pending'])
       expect([named[1]?.message]).toEqual((await admin.find(parked.id)).hits)
+    }))
+
+  test('only a message that follows another one is said to wait for its ordering key', () =>
+    withInbox(harness, async ({ opened: { store }, inbox }) => {
+      const untried = { reason: 'behind', attempts: 0, error: undefined } as const
+      const delivery = deliveryOf({ orderingKey: 'order-1' })
+      await inbox.wait([
+        waitingOf(mark('mail', 'first'), { ...untried, delivery }),
+        waitingOf(mark('mail', 'second'), { ...untried, delivery }),
+        waitingOf(mark('mail', 'alone'), { ...untried, delivery: deliveryOf({ orderingKey: undefined }) }),
+      ])
+      const texts = []
+      for (const id of ['first', 'second', 'alone']) texts.push((await entriesOf(store, id)).next[0]?.text)
+      expect(texts.map((text) => text?.includes('ordering key'))).toEqual([false, true, false])
     }))
 
   test('one id is found at each consumer and with each source, with the acts on it and their undo', () =>

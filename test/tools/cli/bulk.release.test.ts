@@ -82,7 +82,9 @@ test('a waiting message of a listener is discarded by its id, and the audit log 
   expect(discarded).toEqual({ code: 0, out: expect.stringContaining('1 of 1 message discarded.') })
   expect((await preview()).total).toBe(4)
   const { out } = await cli('audit', '--subject', 'listener:mail', '--from', '1h', '--limit', '1')
-  expect(out).toContain(`ann discarded the message ${ids[0]} (ID 1). Reason: a [2Jb\nTo see more`)
+  expect(out).toContain(
+    `ann discarded the message ${ids[0]} of the topic paid (ID 1). Reason: a [2Jb\nTo see more`,
+  )
   expect((await cli('audit', '--after', '2')).out).toContain('quarantined the waiting message')
 })
 
