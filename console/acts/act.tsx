@@ -5,14 +5,14 @@
  */
 
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { Act, Acted, Failure, Preview } from '../../tools/console/protocol.ts'
+import type { Act, Acted, Failure, Preview, WithSubjects } from '../../tools/console/protocol.ts'
 import { ask, failureOf } from '../data/ask.ts'
 import { refresh } from '../data/read.ts'
 import { useIsOperator } from '../data/session.ts'
 import { Dialog, dialog } from '../parts/dialog.tsx'
 import { Check, Json, Text } from '../parts/fields.tsx'
 import { visible } from '../parts/format.ts'
-import { Command, FailureNotice, Loading, Notice, Sentences } from '../parts/layout.tsx'
+import { Command, Facts, FailureNotice, Loading, Name, Notice, Sentences } from '../parts/layout.tsx'
 import { isDestructive, titleOf, verbOf } from './words.ts'
 
 const TYPING_MS = 250
@@ -32,6 +32,12 @@ export function ActButton({ act, onDone, isMain = false }: Props & { readonly is
   )
 }
 
+/** For a row, whose call in doubt only its subject names. */
+export function ResolveButton({ id, subjects }: { readonly id: string } & Pick<WithSubjects, 'subjects'>) {
+  const effect = subjects.find((one) => one.id === id)?.openCall
+  return effect === undefined ? null : <ActButton act={{ act: 'resolve', id, effect }} />
+}
+
 function open(props: Props): void {
   dialog.set(<ActDialog key={newTicket()} {...props} />)
 }
@@ -48,6 +54,7 @@ function ActDialog({ act: offered, onDone }: Props) {
   const [sent, setSent] = useState<{ acted?: Acted; failure?: Failure } | 'waiting'>({})
   const { preview, failure, isCurrent } = usePreview(act, ticket)
   const title = visible(titleOf(act))
+  const subject = preview && <Subject names={preview.subject} />
   const acted = sent === 'waiting' ? undefined : sent.acted
 
   if (acted?.isDone === true) {
@@ -59,6 +66,7 @@ function ActDialog({ act: offered, onDone }: Props) {
     )
     return (
       <Dialog title={title} buttons={undoIt}>
+        {subject}
         <div role="status">
           <Notice tone="good">
             <strong>Done</strong>
@@ -96,6 +104,7 @@ function ActDialog({ act: offered, onDone }: Props) {
   )
   return (
     <Dialog title={title} onSubmit={() => void submit()} buttons={confirm}>
+      {subject}
       {acted && (
         <Notice tone="bad">
           <strong>Nothing was changed</strong>
@@ -110,24 +119,33 @@ function ActDialog({ act: offered, onDone }: Props) {
       )}
       <Details act={act} onChange={setAct} />
       <FailureNotice failure={failure} />
-      {tried && <Part title="Dry run" lines={[...tried.effect, tried.undoing]} />}
       {objections.length > 0 && (
         <Notice tone="bad">
           <Sentences lines={objections} />
           {override && (
             <Check
-              label="Do it anyway. The audit log records the override."
+              label={
+                override === 'isKindRight'
+                  ? 'The name is right, and its worker will start later.'
+                  : 'Do it anyway. The audit log records the override.'
+              }
               checked={isOverridden}
               onChange={(checked) => setAct({ ...act, [override]: checked })}
             />
           )}
         </Notice>
       )}
+      {tried && <Part title="Dry run" lines={[...tried.effect, tried.undoing]} />}
       <Text label="Reason" hint="For the audit log, with your name." required value={reason} onChange={setReason} />
       {act.act === 'cancel' && <NoResend resend={act.resend} onChange={(resend) => setAct({ ...act, resend })} />}
       {tried && <Command text={tried.command} />}
     </Dialog>
   )
+}
+
+function Subject({ names }: { readonly names: Preview['subject'] }) {
+  const known = Object.entries(names).filter(([, text]) => text)
+  return <Facts facts={Object.fromEntries(known.map(([label, text]) => [label, <Name text={text} />]))} />
 }
 
 export function Part({ title, lines }: { readonly title: string; readonly lines: readonly string[] }) {
@@ -180,7 +198,7 @@ function Details({ act, onChange }: { readonly act: Act; readonly onChange: (act
           label="Kind of job"
           hint="Its handler takes the same steps."
           value={act.job}
-          onChange={(job) => onChange({ ...act, job })}
+          onChange={(job) => onChange({ ...act, job, isKindRight: undefined })}
         />
         <Json
           label="Payload"

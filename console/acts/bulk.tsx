@@ -16,6 +16,7 @@ import { Choice, Text } from '../parts/fields.tsx'
 import { number, placedError, visible } from '../parts/format.ts'
 import { Command, FailureNotice, Loading, Name, Notice, Sentences } from '../parts/layout.tsx'
 import { State } from '../parts/states.tsx'
+import { SubjectOf } from '../parts/subject.tsx'
 import { Table } from '../parts/table.tsx'
 import { Time } from '../parts/time.tsx'
 import { NoResend, Part } from './act.tsx'
@@ -138,7 +139,7 @@ function Fate({ reference }: { readonly reference: Reads['story']['given'] }) {
   )
 }
 
-function DryRun({ message, sample, counted }: Report) {
+function DryRun({ message, sample, counted, named }: Report) {
   return (
     <>
       <Part title="Dry run" lines={message.split('\n')} />
@@ -148,7 +149,15 @@ function DryRun({ message, sample, counted }: Report) {
           rows={sample.slice(0, SAMPLE_ROWS)}
           keyOf={({ id }) => id}
           columns={[
-            ['First', ({ id, messageId }) => <Name text={messageId ?? id} />],
+            [
+              'First',
+              ({ id, messageId }) => (
+                <>
+                  {named && <SubjectOf named={named} id={id} />}
+                  <Name text={messageId ?? id} />
+                </>
+              ),
+            ],
             ['Since', ({ sinceMs }) => <Time atMs={sinceMs} as="age" />, 'tight'],
             counted.act === 'account'
               ? ['Order', ({ name }) => visible(name || '–'), 'wide']

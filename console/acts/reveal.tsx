@@ -9,17 +9,20 @@ import type { ShownOperation } from '../../src/admin/inspection/show.ts'
 import type { ShownMessage } from '../../src/admin/reading/message.ts'
 import type { Failure, Revealed } from '../../tools/console/protocol.ts'
 import { ask, failureOf } from '../data/ask.ts'
+import { useRead } from '../data/read.ts'
 import { useIsOperator } from '../data/session.ts'
 import { Dialog, dialog } from '../parts/dialog.tsx'
 import { Text } from '../parts/fields.tsx'
 import { visible } from '../parts/format.ts'
 import { Icon } from '../parts/icon.tsx'
 import { Command, Facts, FailureNotice, Name, Notice, Sentences } from '../parts/layout.tsx'
+import { SubjectOf } from '../parts/subject.tsx'
 
 interface Props {
   readonly of: 'operation' | 'message'
   readonly id: string
   readonly isEntry?: true | undefined
+  readonly topic?: string | null | undefined
 }
 
 /** A longer text would stall the page. */
@@ -36,17 +39,24 @@ export function RevealButton({ label, ...props }: Props & { readonly label?: str
   )
 }
 
-function RevealDialog({ of, id, isEntry }: Props) {
+function RevealDialog({ of, id, isEntry, topic }: Props) {
   const [reason, setReason] = useState('')
   const [failure, setFailure] = useState<Failure>()
   const [read, setRead] = useState<Revealed<ShownOperation | null | readonly ShownMessage[]> | 'waiting'>()
   const title = of === 'message' ? 'Read the body' : 'Read the data'
+  const subject = (
+    <div>
+      {of === 'operation' ? <Operation id={id} /> : topic && <p>{visible(topic)}</p>}
+      <Name text={isEntry ? `entry ${id}` : id} />
+    </div>
+  )
   if (typeof read === 'object') {
     const { data, notice } = read
     const blocks =
       data !== null && 'steps' in data ? [<OperationData {...data} />] : data?.map((one) => <Copy {...one} />)
     return (
       <Dialog title={title}>
+        {subject}
         <Notice tone={notice === undefined ? 'plain' : 'warn'}>
           <Sentences lines={[blocks?.length ? (notice ?? 'The audit log has recorded this.') : 'Nothing is stored.']} />
         </Notice>
@@ -70,12 +80,18 @@ function RevealDialog({ of, id, isEntry }: Props) {
   const word = /^\w[\w.:-]*$/.test(id) ? id : 'ID'
   return (
     <Dialog title={title} onSubmit={submit} buttons={confirm}>
+      {subject}
       <p>It may contain personal data. The audit log records that you have read it, and why.</p>
       <FailureNotice failure={failure} />
       <Text label="Reason" required value={reason} onChange={setReason} />
       <Command text={`npx --no effectively-once show ${word} --data --actor YOU --reason WHY`} />
     </Dialog>
   )
+}
+
+function Operation({ id }: { readonly id: string }) {
+  const named = useRead('subject', { id }, Infinity).answer
+  return named === undefined ? null : <SubjectOf named={named} id={id} />
 }
 
 function OperationData({ payload, outcome, output, steps, history }: ShownOperation) {

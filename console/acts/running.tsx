@@ -98,7 +98,7 @@ export function RunningPanel() {
           {state !== 'running' && (
             <>
               <a class="button" href={linkTo('audit', { act: auditedAs(bulk) })}>
-                {auditedAs(bulk) === bulk.act ? 'See or undo' : 'See in Audit'}
+                {auditedAs(bulk) === bulk.act && bulk.act !== 'cancel' ? 'See or undo' : 'See in Audit'}
               </a>
               <button type="button" onClick={() => running.set(null)}>
                 Dismiss

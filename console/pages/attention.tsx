@@ -6,7 +6,7 @@
 
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Finding } from '../../src/domain/standstill/finding.ts'
-import type { Attention, Reads, WithMoney } from '../../tools/console/protocol.ts'
+import type { Attention, Reads, WithSubjects } from '../../tools/console/protocol.ts'
 import { ActButton } from '../acts/act.tsx'
 import { BulkButton } from '../acts/bulk.tsx'
 import { filterOfGroup } from '../data/group.ts'
@@ -16,10 +16,10 @@ import { counted, number, placedError, scopeParts, visible } from '../parts/form
 import { Icon } from '../parts/icon.tsx'
 import { Answered, Badge, Commands, Empty, Gaps, Loading, Name, Page, Sentences } from '../parts/layout.tsx'
 import { problemTitleOf, WHY_LISTED } from '../parts/states.tsx'
+import { SubjectOf } from '../parts/subject.tsx'
 import { Table } from '../parts/table.tsx'
 import { Time } from '../parts/time.tsx'
 import { Held } from './held-jobs.tsx'
-import { OrderOf } from './money.tsx'
 import { Pauses } from './pauses.tsx'
 
 type Group = Attention['standstills'][number]
@@ -96,7 +96,7 @@ export function AttentionPage({ loaded }: { readonly loaded: Loaded<Attention> }
 }
 
 function Problems({ attention }: { readonly attention: Attention }) {
-  const { checkedAtMs, advice, held, unchecked, money } = attention
+  const { checkedAtMs, advice, held, unchecked } = attention
   if (checkedAtMs === null) return <Loading />
   const problems = problemsOf(attention)
   return (
@@ -146,7 +146,7 @@ function Problems({ attention }: { readonly attention: Attention }) {
               </div>
               {oldestMs > 0 && <span class="since">{since(oldestMs)}</span>}
             </div>
-            {rows.length > 0 && <Groups groups={rows} since={since} money={money} />}
+            {rows.length > 0 && <Groups groups={rows} since={since} named={attention} />}
             {state === 'unaccounted' && <Unaccounted count={count} />}
             {findings.length > 0 && <Findings findings={findings} since={since} />}
             {hidden > 0 && <p class="card-body muted">And {counted(hidden, 'more group')}.</p>}
@@ -160,7 +160,14 @@ function Problems({ attention }: { readonly attention: Attention }) {
 
 type Since = (ms: number | undefined) => preact.JSX.Element
 
-function Groups({ groups, since, money }: { readonly groups: readonly Group[]; readonly since: Since } & WithMoney) {
+interface GroupsProps {
+  readonly groups: readonly Group[]
+  readonly since: Since
+  readonly named: WithSubjects
+}
+
+function Groups({ groups, since, named }: GroupsProps) {
+  const subjectOf = (id: string) => named.subjects.find((one) => one.id === id)
   return (
     <Table
       label={problemTitleOf(groups[0]?.state ?? '')}
@@ -184,10 +191,15 @@ function Groups({ groups, since, money }: { readonly groups: readonly Group[]; r
           'The oldest',
           ({ of, first: { id, scope, key, ...error } }) => (
             <>
-              <OrderOf money={money} id={id} />
+              <SubjectOf named={named} id={id} hasKind />
               <span class="muted">
                 {visible(
-                  [of === 'transactions' && id, scopeParts(scope)[0], key, placedError(error)]
+                  [
+                    of === 'transactions' && id,
+                    !subjectOf(id) && scopeParts(scope)[0],
+                    !subjectOf(id)?.key && key,
+                    placedError(error),
+                  ]
                     .filter(Boolean)
                     .join(' · '),
                 )}

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { AuditRow } from '../../tools/console/protocol.ts'
+import type { AuditRow, WithSubjects } from '../../tools/console/protocol.ts'
 import { ActButton } from '../acts/act.tsx'
 import { useFilter } from '../data/filter.ts'
 import { linkTo, linkToStory, type Parameters } from '../data/place.ts'
@@ -12,6 +12,7 @@ import { useRead } from '../data/read.ts'
 import { Choice, Text } from '../parts/fields.tsx'
 import { number, visible } from '../parts/format.ts'
 import { Answered, Badge, Empty, Name, Page } from '../parts/layout.tsx'
+import { SubjectOf } from '../parts/subject.tsx'
 import { Table } from '../parts/table.tsx'
 import { Time } from '../parts/time.tsx'
 
@@ -40,6 +41,8 @@ const ACTS = [
 
 /** Each offer of an undo costs a dry run. */
 const POLL_MS = 5_000
+/** Enough to tell rows apart whose keys are no longer stored. */
+const ID_CHARS = 8
 
 export function AuditPage({ actor, act, subject, after, each }: Parameters) {
   const filter = { actor, act, subject }
@@ -60,7 +63,7 @@ export function AuditPage({ actor, act, subject, after, each }: Parameters) {
       <div class="card">
         <Filter key={JSON.stringify(filter)} {...filter} />
         <Answered loaded={loaded}>
-          {({ entries }) =>
+          {({ entries, ...named }) =>
             entries.length === 0 ? (
               <Empty
                 icon="person"
@@ -79,7 +82,7 @@ export function AuditPage({ actor, act, subject, after, each }: Parameters) {
                     ({ text, bulk }) => visible(bulk ? `${number(bulk.count)} acts like this one: ${text}` : text),
                     'wide',
                   ],
-                  ['Subject', (row) => <Subject {...row} />],
+                  ['Subject', (row) => <Subject row={row} named={named} />, 'wide'],
                   ['Actions', ({ undo }) => undo && <ActButton act={undo} />, 'actions'],
                 ]}
               />
@@ -91,9 +94,30 @@ export function AuditPage({ actor, act, subject, after, each }: Parameters) {
   )
 }
 
-function Subject({ actor, act, subject, about, bulk }: AuditRow) {
-  if (bulk) return <a href={linkTo('audit', { actor, act, each: 'true', after: bulk.after })}>List them</a>
-  return about ? <a href={linkToStory(about)}>Timeline</a> : <Name text={subject} />
+function Subject({ row, named }: { readonly row: AuditRow; readonly named: WithSubjects }) {
+  const { actor, act, about, bulk } = row
+  return (
+    <>
+      {about !== undefined && 'id' in about && <SubjectOf named={named} id={about.id} />}
+      <p>
+        <Name text={ownNames(row)} />{' '}
+        {bulk ? (
+          <a href={linkTo('audit', { actor, act, each: 'true', after: bulk.after })}>List them</a>
+        ) : (
+          about && <a href={linkToStory(about)}>Timeline</a>
+        )}
+      </p>
+    </>
+  )
+}
+
+/** The stored subject is `OPERATION`, `OPERATION/CALL`, `OPERATION/SIGNAL`, `CONSUMER/MARK`, or one name. */
+function ownNames({ act, subject, about }: AuditRow): string {
+  if (about === undefined) return subject
+  if ('id' in about)
+    return [subject.slice(about.id.length + 1), about.id.slice(0, ID_CHARS)].filter(Boolean).join(' · ')
+  const consumer = act.startsWith('inbox.') && subject.slice(0, Math.max(0, subject.lastIndexOf('/')))
+  return [consumer, about.messageId].filter(Boolean).join(' · ')
 }
 
 function Filter(given: Parameters) {

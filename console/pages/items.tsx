@@ -7,8 +7,8 @@
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import type { BulkItem } from '../../src/admin/bulk/bulk.ts'
 import type { BulkFilter } from '../../src/admin/bulk/filter.ts'
-import type { Cause } from '../../tools/console/protocol.ts'
-import { ActButton } from '../acts/act.tsx'
+import type { Cause, WithSubjects } from '../../tools/console/protocol.ts'
+import { ActButton, ResolveButton } from '../acts/act.tsx'
 import { BulkButton } from '../acts/bulk.tsx'
 import { RevealButton } from '../acts/reveal.tsx'
 import { subjectOf } from '../acts/running.tsx'
@@ -17,15 +17,25 @@ import { useRead } from '../data/read.ts'
 import { number, placedError, visible } from '../parts/format.ts'
 import { Answered, Badge, Card, Empty, Name, Page } from '../parts/layout.tsx'
 import { causeOf, Why } from '../parts/states.tsx'
+import { SubjectOf } from '../parts/subject.tsx'
 import { Table } from '../parts/table.tsx'
 import { Time } from '../parts/time.tsx'
 import { Places } from './error-places.tsx'
-import { OrderOf } from './money.tsx'
 
 type Of = BulkFilter['of']
 
 /** A redrive of other waiting rows would achieve nothing. */
 const FAILING = ['job-fails', 'no-queue', 'broker-refuses', 'unconfirmed', 'handler-fails']
+const REDRIVEN_SINGLY = [
+  'parked',
+  'shared-id',
+  'other-secret',
+  'other-type',
+  'lost-final-step',
+  'job-fails',
+  'refused',
+  'refused-call',
+]
 /** The heading and a first row need this much of the screen. */
 const ROW_PX = 240
 const BOXES = { inbox: 'At consumers', outbox: 'In the outbox' } as const
@@ -181,7 +191,7 @@ function Rows({ filter, after, isPlaced }: RowsProps) {
     <div ref={card}>
       <Card title={subjectOf(filter).replace(/^./, (first) => first.toUpperCase())} actions={pages}>
         <Answered loaded={loaded}>
-          {({ items, money }) =>
+          {({ items, ...named }) =>
             items.length === 0 ? (
               <Empty
                 icon={next ? 'search' : 'check'}
@@ -202,7 +212,8 @@ function Rows({ filter, after, isPlaced }: RowsProps) {
                     ),
                   ],
                   (filter.kind ?? filter.topic) === undefined && ['What', ({ name }) => <Name text={name} />],
-                  money.some(({ label }) => label) && ['Order', ({ id }) => <OrderOf money={money} id={id} />],
+                  of === 'operations' && ['Subject', ({ id }) => <SubjectOf named={named} id={id} hasKind />, 'wide'],
+                  of === 'inbox' && filter.consumer === undefined && ['At', ({ consumer }) => <Name text={consumer} />],
                   filter.cause === undefined && ['Cause', ({ cause }) => causeOf(cause, of)],
                   items.some(({ waitingBehind }) => waitingBehind !== undefined) && [
                     'Waiting behind',
@@ -211,7 +222,7 @@ function Rows({ filter, after, isPlaced }: RowsProps) {
                   ],
                   ['Since', ({ sinceMs }) => <Time atMs={sinceMs} />, 'tight'],
                   ['Last error', (item) => <span class="muted">{visible(placedError(item))}</span>, 'wide'],
-                  ['Actions', (item) => <RowActs filter={filter} item={item} />, 'actions'],
+                  ['Actions', (item) => <RowActs filter={filter} item={item} {...named} />, 'actions'],
                 ]}
               />
             )
@@ -222,22 +233,25 @@ function Rows({ filter, after, isPlaced }: RowsProps) {
   )
 }
 
-function RowActs({ filter: { of, waiting }, item }: { readonly filter: BulkFilter; readonly item: BulkItem }) {
+function RowActs({
+  filter: { of, waiting },
+  item,
+  subjects,
+}: { readonly filter: BulkFilter; readonly item: BulkItem } & WithSubjects) {
   const { id, messageId = id, cause } = item
   if (of === 'operations') {
     return (
       <>
-        {['parked', 'shared-id', 'other-secret', 'other-type', 'job-fails', 'refused', 'refused-call'].includes(
-          cause,
-        ) && <ActButton act={{ act: 'redrive', id }} />}
+        <ResolveButton id={id} subjects={subjects} />
+        {REDRIVEN_SINGLY.includes(cause) && <ActButton act={{ act: 'redrive', id }} />}
         <ActButton act={{ act: cause === 'refused' ? 'accountForJob' : 'cancel', id }} />
       </>
     )
   }
-  if (waiting === true) return <RevealButton of="message" id={messageId} />
+  if (waiting === true) return <RevealButton of="message" id={messageId} topic={item.name} />
   return (
     <>
-      <RevealButton of="message" id={id} isEntry={of === 'inbox' || undefined} />
+      <RevealButton of="message" id={id} topic={item.name} isEntry={of === 'inbox' || undefined} />
       <ActButton act={{ act: 'redriveMessage', box: of, id }} />
       <ActButton act={{ act: 'discardMessage', box: of, id }} />
     </>

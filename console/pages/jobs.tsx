@@ -5,14 +5,17 @@
  */
 
 import type { JobsFilter, ListedJob } from '../../src/admin/search/list-jobs.ts'
-import { ActButton } from '../acts/act.tsx'
+import type { WithSubjects } from '../../tools/console/protocol.ts'
+import { ActButton, ResolveButton } from '../acts/act.tsx'
 import { BulkButton } from '../acts/bulk.tsx'
 import { scopeOf, useFilter } from '../data/filter.ts'
 import { linkTo, linkToStory, type Parameters } from '../data/place.ts'
 import { useRead } from '../data/read.ts'
 import { Choice, Text } from '../parts/fields.tsx'
+import { visible } from '../parts/format.ts'
 import { Answered, Badge, Empty, Name, Page } from '../parts/layout.tsx'
 import { State, Why } from '../parts/states.tsx'
+import { OrderOf } from '../parts/subject.tsx'
 import { Table } from '../parts/table.tsx'
 import { Time } from '../parts/time.tsx'
 
@@ -55,11 +58,11 @@ export function JobsPage({ state = 'processing', kind, scope, after }: Parameter
       <div class="card">
         <Filter key={JSON.stringify(typed)} given={typed} kinds={kinds} />
         <Answered loaded={loaded}>
-          {({ jobs }) =>
+          {({ jobs, money, subjects }) =>
             jobs.length === 0 ? (
               <Empty icon="search" title={next ? 'None among these rows. Try the next page' : 'No job matches'} />
             ) : (
-              <Jobs jobs={jobs} />
+              <Jobs jobs={jobs} money={money} subjects={subjects} />
             )
           }
         </Answered>
@@ -68,12 +71,24 @@ export function JobsPage({ state = 'processing', kind, scope, after }: Parameter
   )
 }
 
-function Jobs({ jobs }: { readonly jobs: readonly ListedJob[] }) {
+function Jobs({ jobs, money, subjects }: { readonly jobs: readonly ListedJob[] } & WithSubjects) {
   const has = (member: keyof ListedJob) => jobs.some((job) => job[member] !== null)
   const name = ({ id, key }: ListedJob) => (
     <a href={linkToStory({ id })}>
       <Name text={key ?? id} />
     </a>
+  )
+  // The order of a refund says more than its own reference, which is often the id of a payment.
+  const order = ({ id, reference }: ListedJob) =>
+    money.some(({ label, operations }) => label !== '' && operations.includes(id)) ? (
+      <OrderOf money={money} id={id} />
+    ) : (
+      <Name text={reference} />
+    )
+  const kindOf = ({ id, kind }: ListedJob) => (
+    <>
+      <Name text={kind} /> {visible(subjects.find((one) => one.id === id)?.eventType ?? '')}
+    </>
   )
   const badges = ({ state, cancelled, wait }: ListedJob) => (
     <>
@@ -86,6 +101,7 @@ function Jobs({ jobs }: { readonly jobs: readonly ListedJob[] }) {
     </>
   )
   const redrive = ({ id, state, dueAtMs, wait }: ListedJob) => {
+    if (state === 'unknown') return <ResolveButton id={id} subjects={subjects} />
     if (wait) return wait.for === 'signal' && <ActButton act={{ act: 'signal', id, name: wait.name }} />
     const isDelayed = state !== 'due' && dueAtMs !== null
     return (isDelayed || state === 'parked') && <ActButton act={{ act: 'redrive', id, isDelayed }} />
@@ -97,8 +113,8 @@ function Jobs({ jobs }: { readonly jobs: readonly ListedJob[] }) {
       keyOf={({ id }) => id}
       columns={[
         [has('key') ? 'Key' : 'Id', name],
-        has('reference') && ['Reference', ({ reference }) => <Name text={reference} />],
-        ['Kind', ({ kind }) => <Name text={kind} />],
+        (has('reference') || money.some(({ label }) => label)) && ['Order', order],
+        ['Kind', kindOf],
         ['Scope', ({ scope }) => <Name text={scope} />],
         ['State', badges, 'tight'],
         jobs.some(({ why }) => why) && ['Why', ({ why }) => <Why why={why} />, 'wide'],

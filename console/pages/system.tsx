@@ -174,29 +174,8 @@ function Running({ part, name, state, hanging, hangingMs = 0 }: ProcessPart) {
 function Places({ lanes, queues, schedules }: System) {
   const figure = (value: number | undefined) => (value === undefined ? '–' : number(value))
   return (
-    <div class="columns">
-      <Listed title="Lanes of the outbox" rows={lanes} none="No relay has run yet.">
-        {(rows) => (
-          <Table
-            label="Lanes"
-            rows={rows}
-            keyOf={({ lane }) => String(lane)}
-            columns={[
-              ['Lane', ({ lane }) => lane],
-              [
-                'Relay',
-                ({ leaseLeftMs, oldestMs }) =>
-                  leaseLeftMs === null ? (
-                    <Badge tone={oldestMs === null ? 'plain' : 'bad'}>none</Badge>
-                  ) : (
-                    <Badge tone="good">running</Badge>
-                  ),
-              ],
-              ['Oldest event', ({ oldestMs }) => (oldestMs === null ? '–' : span(oldestMs)), 'number'],
-            ]}
-          />
-        )}
-      </Listed>
+    <>
+      {/* Its five columns need the whole width. */}
       <Listed title="Queues" rows={queues} none="No consumer reports a queue.">
         {(rows) => (
           <Table
@@ -217,28 +196,52 @@ function Places({ lanes, queues, schedules }: System) {
           />
         )}
       </Listed>
-      <Listed title="Schedules" rows={schedules} none="There is no schedule.">
-        {(rows) => (
-          <Table
-            label="Schedules"
-            rows={rows}
-            keyOf={({ name }) => name}
-            columns={[
-              ['Schedule', ({ name }) => <Name text={name} />],
-              [
-                'State',
-                ({ lateMs }) =>
-                  lateMs > 0 ? <Badge tone="warn">{span(lateMs)} late</Badge> : <Badge tone="good">on time</Badge>,
-              ],
-              rows.some(({ nextAtMs }) => nextAtMs) && [
-                'Next',
-                ({ nextAtMs }) => <Time atMs={nextAtMs} as="age" />,
-                'number',
-              ],
-            ]}
-          />
-        )}
-      </Listed>
-    </div>
+      <div class="columns">
+        <Listed title="Lanes of the outbox" rows={lanes} none="No relay has run yet.">
+          {(rows) => (
+            <Table
+              label="Lanes"
+              rows={rows}
+              keyOf={({ lane }) => String(lane)}
+              columns={[
+                ['Lane', ({ lane }) => lane],
+                [
+                  'Relay',
+                  ({ leaseLeftMs, oldestMs }) =>
+                    leaseLeftMs === null ? (
+                      <Badge tone={oldestMs === null ? 'plain' : 'bad'}>none</Badge>
+                    ) : (
+                      <Badge tone="good">running</Badge>
+                    ),
+                ],
+                ['Oldest event', ({ oldestMs }) => (oldestMs === null ? '–' : span(oldestMs)), 'number'],
+              ]}
+            />
+          )}
+        </Listed>
+        <Listed title="Schedules" rows={schedules} none="There is no schedule.">
+          {(rows) => (
+            <Table
+              label="Schedules"
+              rows={rows}
+              keyOf={({ name }) => name}
+              columns={[
+                ['Schedule', ({ name }) => <Name text={name} />],
+                [
+                  'State',
+                  ({ lateMs }) =>
+                    lateMs > 0 ? <Badge tone="warn">{span(lateMs)} late</Badge> : <Badge tone="good">on time</Badge>,
+                ],
+                rows.some(({ nextAtMs }) => nextAtMs) && [
+                  'Next',
+                  ({ nextAtMs }) => <Time atMs={nextAtMs} as="age" />,
+                  'number',
+                ],
+              ]}
+            />
+          )}
+        </Listed>
+      </div>
+    </>
   )
 }

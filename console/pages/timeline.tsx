@@ -41,7 +41,7 @@ export function TimelinePage({ id, messageId = '' }: Parameters) {
   }, [message?.id])
   const actions = subject && (
     <>
-      <RevealButton of={operation ? 'operation' : 'message'} id={subject.id} />
+      <RevealButton of={operation ? 'operation' : 'message'} id={subject.id} topic={message?.name} />
       {acts.map((act) => (
         <ActButton key={act.act} act={act} />
       ))}
@@ -101,7 +101,7 @@ function Told(story: Story) {
   )
 }
 
-function About({ operation, message }: Story) {
+function About({ operation, message, eventType }: Story) {
   if (operation === null) return message && <Facts facts={{ State: <State state={message.state} /> }} />
   const { state, scope, key, resource, output, unfinished, refused } = operation
   const [customer, ...rest] = scopeParts(scope)
@@ -117,6 +117,7 @@ function About({ operation, message }: Story) {
         <a href={linkTo('search', { text: customer })}>{visible(customer ?? '')}</a> {visible(rest.join(' '))}
       </>
     ),
+    'Event type': eventType && <Name text={eventType} />,
     Key: key && <Name text={key} />,
     Resource: resource && <Name text={resource} />,
     'Latest output': output && (

@@ -14,7 +14,7 @@ export const WAIT = { timeout: 90_000 } as const
 
 const AXE = createRequire(import.meta.url).resolve('axe-core/axe.min.js')
 const DESK = { width: 1_280, height: 800 }
-const PHONE = { width: 360, height: 740 }
+export const PHONE = { width: 360, height: 740 }
 const RULES = { runOnly: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa'], resultTypes: ['violations'] }
 const VIOLATIONS = `axe.run(${JSON.stringify({ ...RULES, preload: false })}).then(({ violations }) =>
   violations.flatMap(({ id, nodes }) => nodes.map(({ html, failureSummary }) => [id, html, failureSummary].join(' '))))`
@@ -101,7 +101,7 @@ export class Visit {
     await this.dialog.waitFor({ state: 'hidden' })
   }
 
-  /** WCAG 2.2 AA and no sideways scrolling: dark on a phone, then light at a desk. */
+  /** WCAG 2.2 AA, no sideways scrolling, and no table beyond its card: dark on a phone, then light at a desk. */
   async isAccessible(): Promise<void> {
     const { page } = this
     await this.loaded()
@@ -113,6 +113,10 @@ export class Visit {
       const where = `${await page.title()}, ${colorScheme}`
       const tooWide = `[...document.querySelectorAll('html, main, dialog, .dialog-body')]
         .filter((one) => one.scrollWidth > one.clientWidth).map((one) => one.tagName + ' ' + one.scrollWidth)`
+      const outOfCard = `[...document.querySelectorAll('.card table')]
+        .filter((one) => one.getBoundingClientRect().right > one.closest('.card').getBoundingClientRect().right + 1)
+        .map((one) => one.ariaLabel)`
+      expect.soft(await page.evaluate(outOfCard), where).toEqual([])
       expect.soft(await page.evaluate(VIOLATIONS), where).toEqual([])
       expect.soft(await page.evaluate(tooWide), where).toEqual([])
     }

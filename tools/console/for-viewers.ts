@@ -15,10 +15,10 @@ type Filters = {
 /** Operators may share the given answer, so no filter changes it. */
 export const FOR_VIEWERS: Filters = {
   attention: withBareMoney,
-  audit: hasNoFacts,
+  audit: withBareMoney,
   causes: hasNoFacts,
   items: withBareMoney,
-  jobs: (page) => ({ ...page, jobs: page.jobs.map((job) => ({ ...job, reference: null })) }),
+  jobs: (page) => withBareMoney({ ...page, jobs: page.jobs.map((job) => ({ ...job, reference: null })) }),
   schedules: hasNoFacts,
   search(found) {
     const hits = found.hits.map((hit) => ({
@@ -39,6 +39,7 @@ export const FOR_VIEWERS: Filters = {
     if (story.operation?.listed === undefined) return story
     return { ...story, operation: { ...story.operation, listed: story.operation.listed.map(withoutFacts) } }
   },
+  subject: withBareMoney,
   system: hasNoFacts,
   unaccounted: (calls) =>
     calls.map((call) => withBareMoney({ ...withoutFacts(call), order: orderText(withoutFacts(call)) })),

@@ -22,6 +22,7 @@ import type { SchedulesFilter } from '../../src/admin/repair/stored-schedules.ts
 import type { UndoReference } from '../../src/admin/repair/undo.ts'
 import type { JobsFilter, JobsPage, ListedJob } from '../../src/admin/search/list-jobs.ts'
 import type { Hit, Hits } from '../../src/admin/search/query.ts'
+import type { Subject } from '../../src/admin/search/subjects.ts'
 import type { TimelineEntry } from '../../src/admin/timeline/entry.ts'
 import type { TimelineParent } from '../../src/admin/timeline/parents.ts'
 import type { TimelineReference } from '../../src/admin/timeline/timeline.ts'
@@ -50,6 +51,11 @@ export interface WithMoney {
   readonly money: readonly OrderMoney[]
 }
 
+/** Names the operations in an answer. */
+export interface WithSubjects extends WithMoney {
+  readonly subjects: readonly Subject[]
+}
+
 /** Questions of viewers and operators. Open pages repeat them, and the server shares their answers. */
 export interface Reads {
   session: { given: Nothing; answer: Session }
@@ -58,9 +64,10 @@ export interface Reads {
   /** `text` is any id, reference or key, a customer, or a customer and a key with white space between them. */
   search: { given: { text: string; after?: string | undefined }; answer: Hits }
   story: { given: TimelineReference; answer: Story }
+  subject: { given: { id: string }; answer: WithSubjects }
   causes: { given: { of: BulkFilter['of'] }; answer: Causes }
   items: { given: { filter: BulkFilter; after?: string | undefined }; answer: Items }
-  jobs: { given: Omit<JobsFilter, 'limit'>; answer: JobsPage }
+  jobs: { given: Omit<JobsFilter, 'limit'>; answer: JobsPage & WithSubjects }
   schedules: { given: Omit<SchedulesFilter, 'limit'>; answer: SchedulesPage }
   system: { given: Nothing; answer: System }
   /** With `isEach`, the entries of a bulk act have a row each. */
@@ -86,11 +93,11 @@ export interface Acts {
 
 /** Questions of operators that are answered with one `RunUpdate` after the other. The work stops if the connection closes. */
 export interface Runs {
-  /** `counted` is the act on no more than the rows of `total`, and `command` is its command. */
+  /** `counted` is the act on no more than the rows of `total`, and `command` is its command. A dry run has `named` for its sample. */
   bulk: {
     given: Bulk
     progress: BulkProgress
-    answer: BulkReport & { readonly counted: Bulk; readonly command: string }
+    answer: BulkReport & { readonly counted: Bulk; readonly command: string; readonly named?: WithSubjects | undefined }
   }
 }
 
@@ -123,7 +130,7 @@ export interface Session extends Person {
   readonly flags: string
 }
 
-export interface Attention extends WithMoney {
+export interface Attention extends WithSubjects {
   /** By the server's clock, which ages count from. Null while the first check runs, and the lists are then empty. */
   readonly checkedAtMs: number | null
   readonly standstills: readonly (Standstill & { /** The count is a lower bound. */ readonly isCut?: boolean })[]
@@ -138,6 +145,8 @@ export interface Story extends WithMoney {
   /** Without data. Null for a message, and if nothing is stored. */
   readonly operation: ShownOperation | null
   readonly message: Hit | null
+  /** Of the event that the job of a webhook keeps. */
+  readonly eventType?: string | undefined
   readonly parents: readonly TimelineParent[]
   readonly entries: readonly TimelineEntry[]
   /** `commands` are whole commands here. */
@@ -153,7 +162,7 @@ export interface Cause {
   readonly count: number
   /** Not all rows of this group were read, so `count` is a lower bound. */
   readonly isCut: boolean
-  /** Of waiting jobs: why the first of them does not run, if it is due or paused. */
+  /** Of waiting jobs: why the first of them does not run, if it is due or paused. Of waiting messages: their pause. */
   readonly why?: ListedJob['why']
   readonly oldestAtMs: number
   readonly lastError: string | null
@@ -168,7 +177,7 @@ export interface Causes {
   readonly isCut: boolean
 }
 
-export interface Items extends WithMoney {
+export interface Items extends WithSubjects {
   readonly items: readonly BulkItem[]
   /** Set if more rows may match, also after a short or empty page. */
   readonly after?: string | undefined
@@ -230,7 +239,7 @@ export interface AuditRow extends AuditedAct {
   readonly bulk?: { readonly count: number; readonly after: string | undefined } | undefined
 }
 
-export interface AuditPage {
+export interface AuditPage extends WithSubjects {
   readonly entries: readonly AuditRow[]
   readonly after?: string | undefined
 }
@@ -266,6 +275,8 @@ export type Act =
       /** JSON text. */
       readonly payload?: string | undefined
       readonly status?: string | undefined
+      /** The person has confirmed a kind that is not known. */
+      readonly isKindRight?: boolean | undefined
     }
   | {
       readonly act: 'redriveMessage' | 'discardMessage'
@@ -287,6 +298,8 @@ export interface PauseAct extends Pausable {
 }
 
 export interface Preview {
+  /** The names of the operation, call or message, by their labels. */
+  readonly subject: Readonly<Record<string, string | undefined>>
   /** The dry run: sentences on what the act would do. */
   readonly effect: readonly string[]
   /** Sentences on what is known about its subject, and on what could not be compared. */
@@ -294,7 +307,7 @@ export interface Preview {
   /** Reasons for which the act would be refused. */
   readonly objections: readonly string[]
   /** The member of the act that overrides the objections, if one does. */
-  readonly override?: 'againstEvidence' | 'override' | undefined
+  readonly override?: 'againstEvidence' | 'override' | 'isKindRight' | undefined
   /** A sentence on whether and until when it can be undone. */
   readonly undoing: string
   readonly version: string | null

@@ -27,6 +27,7 @@ const CHECKING: Attention = {
   held: [],
   unchecked: [],
   money: [],
+  subjects: [],
 }
 
 /** The answer to a question of `Runs`. The work starts with the call. */

@@ -11,6 +11,7 @@ import type { TimelineReference } from '../../../src/admin/timeline/timeline.ts'
 import { UNDO_MS } from '../../../src/contracts/store/admin/repair.ts'
 import type { Read } from '../handler-types.ts'
 import type { Act, AuditRow } from '../protocol.ts'
+import { subjectsOf } from '../subjects.ts'
 import { readAuditRows } from './audit-rows.ts'
 import { canUndo } from './send.ts'
 import { earlierAct, standing, undoOf } from './undoing.ts'
@@ -23,12 +24,13 @@ export const audit: Read<'audit'> = async (admin, given) => {
   const hasAllNewer = (given.after ?? given.actor ?? given.toMs) === undefined
   const entries: AuditRow[] = []
   for (const row of rows) {
-    const about = row.bulk === undefined ? aboutOf(row, read) : undefined
+    const about = aboutOf(row, read)
     const mayUndo = row.bulk === undefined && undoable.has(row.id + row.subject)
     const undo = mayUndo ? await workingUndo(admin, row, hasAllNewer) : undefined
     entries.push({ ...row, ...(about && { about }), ...(undo && { undo }) })
   }
-  return { entries, after }
+  const ids = entries.flatMap(({ about }) => (about !== undefined && 'id' in about ? about.id : []))
+  return { entries, after, ...(await subjectsOf(admin, ids)) }
 }
 
 /** An undo takes back the newest such act on its subject, so an older entry must not offer it. */

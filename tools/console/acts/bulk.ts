@@ -11,6 +11,7 @@ import type { RefusedRow } from '../../../src/contracts/store/effect/refused-wor
 import type { UnaccountedEffect } from '../../../src/contracts/store/effect/unaccounted-calls.ts'
 import { type Asking, type Perform, Refusal, type Run } from '../handler-types.ts'
 import type { Bulk, Runs } from '../protocol.ts'
+import { subjectsOf } from '../subjects.ts'
 import { bulkCommand } from './command.ts'
 import { inPageWords } from './notices.ts'
 import { entryVersionOf } from './subject-version.ts'
@@ -62,7 +63,9 @@ const actOnMany: Run<'bulk'> = async ({ admin, person, signal }, given, onProgre
   const flags = given.resend === undefined ? {} : { resend: given.resend }
   const report = await admin.bulk(given.act, given.filter, { ...options, ...flags })
   const counted = { ...countedOf(given, report), ...flags }
-  return { ...report, message: inPageWords(report.message).join('\n'), counted, command: bulkCommand(counted, person) }
+  const ids = dryRun === true && given.filter.of === 'operations' ? report.sample.map(({ id }) => id) : []
+  const message = inPageWords(report.message).join('\n')
+  return { ...report, message, counted, command: bulkCommand(counted, person), named: await subjectsOf(admin, ids) }
 }
 
 /** The time keeps out rows that arrive later. An old operation can come to match too, so the number is bounded as well. */

@@ -54,6 +54,7 @@ const FLAG = /[ `]--[a-z]/
 export function adviceInPageWords(advice: string): string {
   return withPageVerbs(advice)
     .replace(/ To (retry one at once|end it now)\./, '')
+    .replaceAll(/(?<=end the operation with )`resolve --found`(, or with `[^`]*`)?/g, 'resolve in a terminal')
     .replace('--not-applied', '"Not applied"')
     .replaceAll('`show --data`', '"Read data" on its timeline')
     .replaceAll('`jobs --kind`', 'the page Jobs')

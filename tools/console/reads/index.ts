@@ -6,12 +6,13 @@
 
 import { orderText } from '../../../src/admin/inspection/unaccounted-calls.ts'
 import type { Read } from '../handler-types.ts'
+import { subjectsOf } from '../subjects.ts'
 import { attention } from './attention.ts'
 import { causes } from './causes.ts'
 import { searchUnquoted } from './search.ts'
 import { systemRead } from './system.ts'
 
-type Name = 'attention' | 'unaccounted' | 'search' | 'causes' | 'items' | 'jobs' | 'schedules' | 'system'
+type Name = 'attention' | 'unaccounted' | 'search' | 'subject' | 'causes' | 'items' | 'jobs' | 'schedules' | 'system'
 
 const PAGE_ITEMS = 25
 
@@ -28,12 +29,18 @@ export function stateReads(): { readonly [One in Name]: Read<One> } {
       })
     },
     search: searchUnquoted,
+    subject: (admin, { id }) => subjectsOf(admin, [id]),
     causes,
     async items(admin, { filter, after }) {
       const page = await admin.matching(filter, { after, limit: PAGE_ITEMS })
-      return { ...page, money: filter.of === 'operations' ? await admin.money(page.items.map(({ id }) => id)) : [] }
+      const ids = filter.of === 'operations' ? page.items.map(({ id }) => id) : []
+      return { ...page, ...(await subjectsOf(admin, ids)) }
     },
-    jobs: (admin, filter) => admin.jobs({ ...filter, limit: PAGE_ITEMS }),
+    async jobs(admin, filter) {
+      const page = await admin.jobs({ ...filter, limit: PAGE_ITEMS })
+      const ids = page.jobs.map(({ id }) => id)
+      return { ...page, ...(await subjectsOf(admin, ids)) }
+    },
     schedules: (admin, filter) => admin.schedules({ ...filter, limit: PAGE_ITEMS }),
     system: systemRead(),
   }
