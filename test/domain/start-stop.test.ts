@@ -90,7 +90,7 @@ describe('a consumer that starts while the store is away', () => {
     lookup.mockRejectedValue(away)
     const started = consumer.start()
     await eventually('it pauses', () => states.includes('paused'))
-    await Promise.all([consumer.stop(), expect(started).rejects.toThrow()])
+    await Promise.all([consumer.stop(), expect(started).resolves.toBeUndefined()])
     expect(states.at(-1)).toBe('stopped')
   })
 

@@ -49,7 +49,7 @@ const tables = independent('tables belong to the deployment')
 /** These exports compute a value or build an object. None has a database to write to when it is called. */
 export const WITHOUT_DATABASE: Readonly<Record<string, string>> = {
   '.': `EffectRefused InvalidPayload OnceError canonicalJson createOnce createRelaySteps fingerprint found
-    isOnceError notApplied providerKey rejected requestFingerprint stillUnknown unprocessable`,
+    isOnceError notApplied providerKey rejected requestFingerprint stillUnknown unpaid unprocessable`,
   './postgres': 'guardedPool joinPool postgres uniqueViolation',
   './postgres-js': 'guardedSql poolOf postgresJs',
   './pglite': 'pglite',
@@ -261,6 +261,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'once.admin.find': reads(() => admin.find('missing')),
     'once.admin.timeline': reads(() => admin.timeline({ id: randomUUID() })),
     'once.admin.evidence': reads(() => admin.evidence(missing)),
+    'once.admin.subjects': reads(() => admin.subjects([crypto.randomUUID()])),
     'once.admin.audit': reads(() => admin.audit()),
     'once.admin.published': reads(() => admin.published()),
     'once.admin.compare': reads(() => admin.compare([], { effect: 'charge', fromMs: 0, toMs: 1 })),

@@ -7,20 +7,34 @@
 
 import type { Changing, Decision } from '../../contracts/store/job/job-changes.ts'
 import type { View } from '../../contracts/store/job/job-view.ts'
+import type { KeyRing } from '../../encryption/key-ring.ts'
+import { inOwnWords } from '../../shared/error-name.ts'
+import { hashOf } from '../stored/call-hashes.ts'
 import { perform } from './perform.ts'
 
 /** `notFound`: the job has stored no such call. */
 type Answer = 'listed' | 'notFound'
 
-/** @param idHashes - Of the refund's id, for each key that may have encrypted its call. */
-export function listFailedRefund<Tx>(
+interface Refund {
+  readonly kind: string
+  /** Of its job. */
+  readonly id: string
+  readonly refundId: string
+  readonly ring: KeyRing | undefined
+}
+
+/** @throws {Error} */
+export async function listFailedRefund<Tx>(
   jobs: Changing<Tx>,
-  id: string,
-  idHashes: readonly number[],
+  { kind, id, refundId, ring }: Refund,
   tx?: Tx,
-): Promise<Answer | 'busy'> {
+): Promise<void> {
   const query = { doing: 'listing a failed refund', id, withCalls: true, withListed: true, ignoresOwner: true }
-  return perform(jobs, query, (view) => decide(view, idHashes), { tx })
+  const idHashes = [undefined, ...(ring?.keys.values() ?? [])].map((key) => hashOf(refundId, key))
+  const answer = await perform(jobs, query, (view) => decide(view, idHashes), { tx })
+  if (answer === 'listed') return
+  const advice = 'It may still be running. If the refund was made elsewhere, pay the customer in another way'
+  throw inOwnWords(new Error(`The job "${kind}" has not stored this failed refund (${answer}). ${advice}`))
 }
 
 function decide({ jobs: [job], listed }: View, idHashes: readonly number[]): Decision<Answer> {

@@ -5,12 +5,13 @@
  */
 
 import { inOwnWords } from '../../../shared/error-name.ts'
-import { listFailedRefund } from '../../act/failed-refund.ts'
+import { Lazy } from '../../../shared/lazy.ts'
 import { identify } from '../../operation/identity.ts'
 import { joinedWrite } from '../../operation/joined-write.ts'
 import { paymentIdIn } from '../../payment/refund-signals.ts'
-import { hashOf } from '../../stored/call-hashes.ts'
 import type { Receiving } from './receivers.ts'
+
+const act = /* @__PURE__ */ new Lazy(() => import('../../act/failed-refund.ts'))
 
 export interface FailedRefunds<Payment> {
   /**
@@ -30,13 +31,8 @@ export function failedRefundsOf<Tx>({ engine, kind, naming, ring }: Receiving<Tx
     if (paymentIdIn(payment) === undefined || refundId === undefined)
       throw inOwnWords(new TypeError(`${name} takes the payment as { id }, and the id of its refund`))
     const { scope, key } = naming.ofPayload(payment)
-    const hashes = [undefined, ...(ring?.keys.values() ?? [])].map((secret) => hashOf(refundId, secret))
-    return async (tx?: Tx) => {
-      const answer = await listFailedRefund(engine.store.jobs, identify(scope, key).id, hashes, tx)
-      if (answer === 'listed') return
-      const advice = 'It may still be running. If the refund was made elsewhere, pay the customer in another way'
-      throw inOwnWords(new Error(`The job "${kind}" has not stored this failed refund (${answer}). ${advice}`))
-    }
+    const refund = { kind, id: identify(scope, key).id, refundId, ring }
+    return async (tx?: Tx) => await (await act.get()).listFailedRefund(engine.store.jobs, refund, tx)
   }
   return { failed: (payment, refundId) => joinedWrite(engine, name, () => writerOf(payment, refundId)) }
 }

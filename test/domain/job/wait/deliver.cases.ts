@@ -1,5 +1,10 @@
 /** A delivered payment is used, refunded once, or listed. The cases hold on every store. */
 import { expect, test } from 'vitest'
+import { encodeSignal } from '../../../../src/domain/job/step/signal-value-and-answers.ts'
+import { receiverOf } from '../../../../src/domain/job/wait/receivers.ts'
+import { send } from '../../../../src/domain/job/wait/send-signal.ts'
+import { engineOf } from '../../../../src/domain/operation/engine.ts'
+import { identify } from '../../../../src/domain/operation/identity.ts'
 import { type LiveOp, notApplied, rejected } from '../../../../src/index.ts'
 import { passTime } from '../../../../tools/testing/pass-time.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -123,7 +128,13 @@ export function deliverCases(open: () => Shop): void {
           if (entry.id === id) await admin.accountFor({ providerKey: entry.providerKey }, ACT)
       },
       signalA: () => admin.signal(shop.name, 'paid', { id: 'A', by: 'phone' }, ACT),
-      signalText: () => admin.signal(shop.name, 'paid', 'by phone', ACT),
+      // Release 0.7.0 lets an operator send any value.
+      signalText() {
+        const engine = engineOf('test', shop.once)
+        const { id } = identify(shop.name.scope, shop.name.key)
+        const { ring } = receiverOf(engine, kind.name) ?? {}
+        return send(engine, { id, kind: kind.name, ring, name: 'paid', act: ACT, text: encodeSignal('by phone', true) })
+      },
       async erase() {
         for (const scope of [shop.name.scope, refund.name]) await admin.erase({ scope }, ACT)
       },
