@@ -4,6 +4,7 @@
  * @module
  */
 
+import { Fragment } from 'preact'
 import { useContext, useState } from 'preact/hooks'
 import type { Columns, Compared } from '../../tools/console/protocol.ts'
 import type { Role, StatementOptions } from '../../tools/statement/options.ts'
@@ -28,6 +29,9 @@ const ROLES: Readonly<Record<Role, string>> = {
   time: 'Time of day',
   zone: 'Column of zones',
 }
+type Filter = readonly [column: string, values: string]
+
+const NO_FILTER: Filter = ['', '']
 const DECIMALS = [
   ['', 'as the file shows'],
   ['point', '1,234.50'],
@@ -127,10 +131,15 @@ function ColumnsCard({ columns, options }: { readonly columns: Columns; readonly
       onChange={(column) => set({ column: { ...options.column, [name]: column } })}
     />
   )
-  const whereColumn = options.where?.[0]?.[0] ?? ''
-  const whereValue = options.where?.map(([, value]) => value).join() ?? ''
-  const where = (column: string, values: string) =>
-    set({ where: column === '' ? undefined : values.split(',').map((value) => [column, value]) })
+  const filters = [...Map.groupBy(options.where ?? [], ([column]) => column)].map(
+    ([column, pairs]): Filter => [column, pairs.map(([, value]) => value).join()],
+  )
+  const setFilter = (at: number, filter: Filter) => {
+    const where = filters
+      .toSpliced(at, 1, filter)
+      .flatMap(([column, values]) => (column === '' ? [] : values.split(',').map((value): Filter => [column, value])))
+    set({ where: where.length === 0 ? undefined : where })
+  }
   return (
     <Card
       title="Check the columns"
@@ -175,20 +184,24 @@ function ColumnsCard({ columns, options }: { readonly columns: Columns; readonly
             />
             {role('time')}
             {role('zone')}
-            <Choice
-              label="Only rows in which"
-              options={names}
-              value={whereColumn}
-              onChange={(column) => where(column, whereValue)}
-            />
-            {whereColumn && (
-              <Text
-                label="has the value"
-                hint="Separate several with commas. * is any value."
-                value={whereValue}
-                onChange={(value) => where(whereColumn, value)}
-              />
-            )}
+            {[...filters, NO_FILTER].map(([column, values], at) => (
+              <Fragment key={at}>
+                <Choice
+                  label={at === 0 ? 'Only rows in which' : 'and in which'}
+                  options={names}
+                  value={column}
+                  onChange={(other) => setFilter(at, [other, values])}
+                />
+                {column && (
+                  <Text
+                    label="has the value"
+                    hint="Separate several with commas. * is any value."
+                    value={values}
+                    onChange={(others) => setFilter(at, [column, others])}
+                  />
+                )}
+              </Fragment>
+            ))}
           </div>
           <Check
             label="Amounts are in cents"

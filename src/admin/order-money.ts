@@ -22,6 +22,8 @@ export interface MoneyCall {
   readonly providerId?: string | undefined
   /** Set if the call has only opened its payment: the id in its result. `providerId` is then that of the payment, if one was delivered. */
   readonly openedId?: string | undefined
+  /** Nothing but a later payment suggests that the call has only opened one. It may also have been a charge itself. */
+  readonly isAssumed?: true | undefined
   /** Of a refund: the `providerId` of its payment, if its job or its reference tells that. */
   readonly paymentId?: string | undefined
   /** `open`: it has opened a payment, and no signal or refund shows that this was paid. `none`: it has moved no money. */
@@ -30,7 +32,7 @@ export interface MoneyCall {
   readonly cause?: 'unpaid' | 'failed' | undefined
   /** Set if it is not the recorded result of its step: a proof or a statement has shown it. */
   readonly extra?: 'listed' | 'accounted' | undefined
-  /** It is an accounted row of a statement with another amount than its call, such as a fee. It counts as no payment. */
+  /** It is an accounted row of a statement with a smaller amount than its call's payment, such as a fee. It counts as no payment. */
   readonly isOtherRow?: true | undefined
   /** It is a payment that took effect, and so did another one of this effect. */
   readonly isRepeated: boolean
@@ -108,8 +110,9 @@ export function withoutAmounts({ tenant, operations, paymentJobs, gap, calls }: 
   return orderMoney({ tenant, operations, paymentJobs, gap }, bare)
 }
 
-/** Whether other operations have taken money for this order, and not all of it has gone back. */
+/** Whether other operations have taken money for this order, or may have, and not all of it has gone back. */
 export function isPaidByOthers({ calls }: OrderMoney, id: string): boolean {
+  if (having(calls, 'in-doubt', 'open').some((one) => one.direction === 'in' && one.operation !== id)) return true
   const applied = having(calls, 'applied').filter(({ isOtherRow }) => isOtherRow !== true)
   const charges = applied.filter(({ direction }) => direction === 'in')
   const own = new Set(charges.flatMap(({ operation, providerId }) => (operation === id ? (providerId ?? []) : [])))
@@ -126,6 +129,9 @@ export function labelOf(money: readonly OrderMoney[], id: string): string {
   const own = money.filter(({ operations }) => operations.includes(id))
   return own.map(({ label, isRepeated }) => (isRepeated ? `${label}, paid more than once` : label)).join('; ')
 }
+
+const ASSUMED =
+  'A delivered payment is counted as the one that a call has opened. If that call was a charge itself, there is one more.'
 
 const GAPS = {
   reference: 'Its call has no `facts.reference`, so other charges for it cannot be found.',
@@ -154,6 +160,7 @@ function summaryOf({
   return [
     paymentText(name, 'charged', charges ?? []),
     paymentText(name, 'paid out', payouts ?? []),
+    payments.some(({ isAssumed }) => isAssumed) && ASSUMED,
     counted(having(payments, 'in-doubt'), 'payment', 'may have taken effect'),
     counted(having(payments, 'open'), 'payment', 'may have stayed unpaid'),
     counted(having(refunds, 'applied'), 'refund', 'took effect'),
@@ -168,7 +175,7 @@ function summaryOf({
     counted(
       calls.filter(({ isOtherRow }) => isOtherRow),
       'other row',
-      'stood in a statement',
+      'of a statement may be a fee or a further charge',
     ),
     ...waiting.map(({ kind }) => `The job ${kind} has not finished for a payment, and may still refund it.`),
     paid > 0 && !hasRefund && waiting.length === 0 && 'No refund was found.',

@@ -228,6 +228,32 @@ describe.each([...searchedStores(sharedMongo), ['memory', memoryHarness] as [str
       },
     )
 
+    test('an accounted row with a greater amount is a further charge', async () => {
+      const { once, admin, summaries } = await open()
+      const id = await pay(once, 'order-1', { id: 'ch_1' })
+      const row = { id: 'ch_2', amount: '14.00', currency: 'EUR' }
+      await admin.accountForRows({ id, effect: 'charge', rows: 2, row }, ANN)
+      expect(await summaries(id)).toEqual([expect.stringContaining('was charged twice: 12.50 EUR and 14.00 EUR')])
+    })
+
+    test('the answer says so if a call may have been a charge, beside a delivered payment', async () => {
+      const { once, summaries } = await open()
+      const refund = once.defineRefund('refund', { handler: () => null })
+      const bill = once.define('bill', {
+        key: (key: string) => key,
+        whenUnused: { paid: refund },
+        async handler(op) {
+          await call(op, 'charge', {}, { id: 'ch_1' })
+          await op.waitFor('paid', { timeoutMs: 0, keepOpen: false })
+          await op.waitFor('shipped', { timeoutMs: 3_600_000 })
+        },
+      })
+      await bill.add('one')
+      await bill.deliver('one', 'paid', 'pi_1')
+      await workAll({ once })
+      expect(await summaries(identify('bill', 'one').id)).toEqual([expect.stringContaining('there is one more')])
+    })
+
     const CHECKOUTS = MODES.flatMap((mode) =>
       (['at-least-once', 'keyed'] as const).map((one) => [one, ...mode] as const),
     )

@@ -272,7 +272,7 @@ export type Act =
     }
   /** `value` is JSON text. */
   | { readonly act: 'signal'; readonly id: string; readonly name: string; readonly value?: string | undefined }
-  | { readonly act: 'acceptChanged'; readonly id: string }
+  | { readonly act: 'acceptChanged'; readonly id: string; readonly override?: boolean | undefined }
   | { readonly act: 'cancel'; readonly id: string; readonly resend?: boolean | undefined }
   | {
       readonly act: 'finish'

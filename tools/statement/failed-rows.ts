@@ -12,8 +12,8 @@ import { FAILURE, STATUS_COLUMN } from './layouts/generic.ts'
 import { quoted, StatementError, type StatementOptions } from './options.ts'
 import type { Values } from './values.ts'
 
-/** Spares ids, amounts, dates and long texts a closer look. */
-const WORDS = /^\D{4,40}$/
+/** The words of a cell before a reason, as in `Declined (51)`. Spares ids, amounts, dates and long texts a closer look. */
+const WORDS = /^\D{4,40}?(?=$|[:(,;]| - | by )/
 
 /** Call the result for each row that is compared. */
 export function failureCheck({ header }: Table, values: Values, { sign }: StatementOptions) {
@@ -30,9 +30,10 @@ export function failureCheck({ header }: Table, values: Values, { sign }: Statem
   return ({ amount = '' }: StatementRow, row: Cells): void => {
     if (/[1-9]/.test(amount) && amount.startsWith('-') !== (sign === 'negative')) return
     for (const [column, cell = ''] of row.cells.entries()) {
-      if (cell === above[column] || !WORDS.test(cell)) continue
+      const words = cell === above[column] ? undefined : WORDS.exec(cell)?.[0]
+      if (words === undefined) continue
       above[column] = cell
-      if (!FAILURE.test(plain(cell)) || !isUnused(column)) continue
+      if (!FAILURE.test(plain(words)) || !isUnused(column)) continue
       const advice =
         'Name the values of this column that mean a payment with --where, or * if it is about something else'
       const place = { line: row.line, column: header[column], option: 'where' } as const

@@ -15,6 +15,7 @@ import {
   MESSAGE_REFUSED,
   NEEDS_OVERRIDE,
   PAID_ALREADY,
+  REFERENCES_UNREAD,
 } from '../repair/notices.ts'
 import type { PaidReferences } from '../repair/paid-references.ts'
 import type { PacedReport } from './batch-loop.ts'
@@ -31,7 +32,7 @@ interface Run {
   readonly hasCompensated: boolean
   /** Of the dry run of a cancel. */
   readonly payouts?: readonly string[] | undefined
-  readonly paid?: Pick<PaidReferences, 'count' | 'names'> | undefined
+  readonly paid?: Pick<PaidReferences, 'count' | 'names' | 'lacksKeys'> | undefined
   readonly override?: boolean | undefined
   readonly resend?: boolean | undefined
   readonly acceptChanged?: boolean | undefined
@@ -56,7 +57,9 @@ export function bulkNotice(report: PacedReport<unknown> & { readonly redrivenBef
   const lines = [summary(report, run)]
   for (const [answer, count] of Object.entries(refused)) lines.push(`${count} ${answer}: ${REFUSALS[answer] ?? ''}`)
   if (run.paid?.count) {
-    const what = `${run.paid.count} would charge a reference that another operation pays: ${run.paid.names}.`
+    const { count, names, lacksKeys } = run.paid
+    if (lacksKeys) lines.push(REFERENCES_UNREAD)
+    const what = `${count} would charge a reference that another operation ${lacksKeys ? 'may pay' : 'pays'}: ${names}.`
     lines.push(
       run.override === true ? `${what} The override includes them.` : `${what} They are left out. ${NEEDS_OVERRIDE}`,
     )

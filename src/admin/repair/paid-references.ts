@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { CallRow } from '../../contracts/store/admin/call-finder.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { isCancelled } from '../../domain/stored/cancel-flag.ts'
 import { refusedCallIn } from '../../shared/refused-reason.ts'
@@ -14,12 +15,14 @@ import { ifAllowed } from '../search/shared-state.ts'
 
 /** A bulk act names so many operations. */
 const NAMED_MAX = 20
+const CALLS_MAX = 5_000
 
 export class PaidReferences {
   readonly #engine: Engine<unknown>
   /** The orders for which an earlier call of `among` has let an operation pass. */
   readonly #taken = new Set<string>()
   readonly #found: string[] = []
+  #lacksKeys = false
 
   constructor(engine: Engine<unknown>) {
     this.#engine = engine
@@ -28,11 +31,17 @@ export class PaidReferences {
   /** Those of these operations whose redrive would charge a paid reference. Of several with one unpaid reference, the first may. */
   async among(given: readonly string[]): Promise<ReadonlySet<string>> {
     const found = new Set<string>()
-    const ids = await this.#withFacts(given)
+    const { ids, sealed } = await this.#withFacts(given)
+    for (const [id, calls] of Map.groupBy(sealed, ({ operation }) => operation)) {
+      if (!(await this.#wouldSend(id, calls))) continue
+      found.add(id)
+      this.#lacksKeys = true
+    }
     const orders = (await moneyOf(this.#engine, ids, new Set())).filter(({ operations }) => operations.length > 1)
     for (const id of ids) {
       for (const order of orders) {
-        if (!(await this.#wouldCharge(id, order))) continue
+        const unpaid = order.calls.filter((call) => call.operation === id && mayBeSent(call))
+        if (!(await this.#wouldSend(id, unpaid))) continue
         const name = JSON.stringify([order.tenant, order.reference])
         if (this.#taken.has(name) || isPaidByOthers(order, id) || (await this.#hasOtherRun(id, order))) found.add(id)
         this.#taken.add(name)
@@ -40,6 +49,11 @@ export class PaidReferences {
     }
     this.#found.push(...found)
     return found
+  }
+
+  /** `among` has found an operation only because this process cannot read its references. */
+  get lacksKeys(): boolean {
+    return this.#lacksKeys
   }
 
   get count(): number {
@@ -52,16 +66,19 @@ export class PaidReferences {
     return this.#found.slice(0, NAMED_MAX).join(', ') + more
   }
 
-  /** Most redriven jobs move no money, and cost only this read. */
-  async #withFacts(ids: readonly string[]): Promise<readonly string[]> {
-    const search = await callSearch(this.#engine, new Set())
-    const read = async () => (await search?.finder.withFacts(ids, 1)) ?? []
-    return ids.length > 0 && (await ifAllowed(new Set(), 'references', read))?.length ? ids : []
+  /** Most redriven jobs move no money, and cost only this read. `sealed` are the calls whose facts this process cannot decrypt. */
+  async #withFacts(given: readonly string[]): Promise<{ ids: string[]; sealed: CallRow[] }> {
+    const search = given.length === 0 ? undefined : await callSearch(this.#engine, new Set())
+    const read = async () => (await search?.finder.withFacts(given, CALLS_MAX)) ?? []
+    const calls = (await ifAllowed(new Set(), 'references', read)) ?? []
+    return {
+      ids: calls.length === 0 ? [] : [...given],
+      sealed: calls.filter((call) => search?.opened('facts', call) === undefined),
+    }
   }
 
-  async #wouldCharge(id: string, { calls }: OrderMoney): Promise<boolean> {
-    const unpaid = calls.filter((call) => call.operation === id && mayBeSent(call))
-    if (unpaid.length === 0) return false
+  async #wouldSend(id: string, calls: readonly Pick<CallRow, 'effect'>[]): Promise<boolean> {
+    if (calls.length === 0) return false
     const { jobs } = this.#engine.store
     const job = await jobs.find(id)
     // A new run of a refused job sends every call again.
@@ -71,12 +88,17 @@ export class PaidReferences {
     const isSent = (name: string) =>
       name === refused ||
       steps.some((step) => step.name === name && (step.state === 'intended' || step.state === 'unknown'))
-    return !isCancelled(job) && unpaid.some(({ effect }) => isSent(effect))
+    return !isCancelled(job) && calls.some(({ effect }) => isSent(effect))
   }
 
-  /** Another refused job of the order was redriven, and its new run has not called yet. */
-  async #hasOtherRun(id: string, { operations }: OrderMoney): Promise<boolean> {
-    const { families } = this.#engine.store.jobs
+  /** Another job of the order was redriven, or has a new run, and has not called yet. */
+  async #hasOtherRun(id: string, { operations, calls }: OrderMoney): Promise<boolean> {
+    const { jobs } = this.#engine.store
+    for (const { operation } of calls.filter((call) => call.operation !== id && mayBeSent(call))) {
+      const job = await jobs.find(operation)
+      if (job?.state === 'processing' && !isCancelled(job)) return true
+    }
+    const { families } = jobs
     const others = await families.members(operations.filter((other) => other !== id))
     const runs = others.flatMap(({ rerun }) => (rerun === undefined || rerun === id ? [] : rerun))
     return runs.length > 0 && (await families.members(runs)).some(({ isFinished }) => !isFinished)

@@ -12,21 +12,30 @@ import { ANN } from '../orders.ts'
 import { searchedStores } from '../search/stores.ts'
 
 const REFUSED = { of: 'operations', cause: 'refused', kind: 'pay' } as const
+const KINDS = [
+  ['rejected', {}],
+  ['parked', { whenRefused: 'park' }],
+] as const
 const KEYS = { current: 'a', keys: { a: keyOf(1) } }
 
-/** The provider refuses each charge of `refuse`, and takes all others. The key of a job is its order, a slash and a number. */
+/** The provider refuses each charge of `refuse`, and does not answer those of `lose`. The key of a job is its order, a slash and a number. */
 function shopOn(store: Store<unknown>, options: object = {}, encryption?: EncryptionKeys) {
   const once = createOnce({ store, quiet: true, purge: false, encryption })
   onTestFinished(() => once.close())
   const charged: string[] = []
-  let isRefusing = false
+  let answer: 'charge' | 'refuse' | 'lose' = 'charge'
   const money = { amount: 1250, currency: 'EUR' }
   const kind = once.define('pay', {
     ...options,
     key: (key: string) => key,
     handler(op, key) {
       const [reference = ''] = key.split('/')
-      const call = () => (isRefusing ? new Response('{}', { status: 400 }) : { id: `ch_${charged.push(reference)}` })
+      function call() {
+        if (answer === 'refuse') return new Response('{}', { status: 400 })
+        const id = `ch_${charged.push(reference)}`
+        if (answer === 'lose') throw new Error('connection reset')
+        return { id }
+      }
       return op.effect('charge', {
         request: null,
         delivery: 'at-most-once',
@@ -45,14 +54,16 @@ function shopOn(store: Store<unknown>, options: object = {}, encryption?: Encryp
       }),
   })
   const work = () => workAll({ once })
-  async function add(refuses: boolean, keys: readonly string[]) {
-    isRefusing = refuses
-    for (const key of keys) await kind.add(key)
-    await work()
-    isRefusing = false
-  }
-  const refuse = (...keys: string[]) => add(true, keys)
-  return { admin: once.admin, charged, refunds, work, refuse, pay: (...keys: string[]) => add(false, keys) }
+  const adding =
+    (given: typeof answer) =>
+    async (...keys: string[]) => {
+      answer = given
+      for (const key of keys) await kind.add(key)
+      await work()
+      answer = 'charge'
+    }
+  const [refuse, pay, lose] = [adding('refuse'), adding('charge'), adding('lose')]
+  return { store, admin: once.admin, charged, refunds, work, refuse, pay, lose }
 }
 
 const idOf = (key: string) => identify('pay', key).id
@@ -84,14 +95,31 @@ describe.each(searchedStores(sharedMongo))('on %s', (_name, harness) => {
     expect((await admin.audit({ subject: idOf('a/1') }))[0]?.text).toContain('override')
   })
 
-  test('of two refused jobs for one reference, only one is redriven', async () => {
-    const { admin, charged, refuse, work } = await open()
+  test.for(KINDS)('of two %s jobs for one reference, only one is redriven', async ([, options]) => {
+    const { admin, charged, refuse, work } = await open(options)
     await refuse('a/1', 'a/2', 'b/1', 'b/2')
     expect(await admin.redrive({ id: idOf('a/1') }, ANN)).toBe('redriven')
     expect(await admin.redrive({ id: idOf('a/2') }, ANN)).toBe('needsOverride')
     expect(await admin.bulk('redrive', REFUSED, ANN)).toMatchObject({ done: 1, paid: 2 })
     await work()
     expect(charged.toSorted()).toEqual(['a', 'b'])
+  })
+
+  test('a charge in doubt counts as a payment', async () => {
+    const { admin, refuse, lose } = await open()
+    await refuse('a/1')
+    await lose('a/2')
+    expect(await admin.redrive({ id: idOf('a/1') }, ANN)).toBe('needsOverride')
+  })
+
+  test.for(KINDS)('a process without the keys does not guess for a %s job', async ([, options]) => {
+    const { store, refuse } = await open(options, KEYS)
+    await refuse('a/1')
+    const { admin } = shopOn(store)
+    expect(await admin.redrive({ id: idOf('a/1') }, ANN)).toBe('needsOverride')
+    const report = await admin.bulk('redrive', REFUSED, ANN)
+    expect(report).toMatchObject({ done: 0, paid: 1, message: expect.stringContaining('--config') })
+    expect(await admin.redrive({ id: idOf('a/1') }, { ...ANN, override: true })).toBe('redriven')
   })
 
   test('a reference whose payment was refunded needs none', async () => {

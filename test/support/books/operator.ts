@@ -95,7 +95,8 @@ export class Operator {
     if (givenUpCallIn(reason) !== undefined) order.count('given up')
     if (this.#world.isCalm) {
       // The deploy changes no amount and no reference.
-      const act = { ...ACT, acceptChanged: mayAccept && reason === 'STEP_CHANGED' }
+      // The jobs of a series share their reference, and each is meant to charge.
+      const act = { ...ACT, acceptChanged: mayAccept && reason === 'STEP_CHANGED', override: order.isSeries }
       order.note('redrive', `${reason}: ${await this.#admin.redrive({ id }, act)}`)
     } else if (order.has('closed') && kind !== REFUND_KIND) {
       const answer = await this.#admin.resolve({ id }, notApplied(), { actor: 'bob', reason: 'in a hurry' })

@@ -10,6 +10,10 @@ test.for([
   ['Result', 'DECLINED'],
   ['Zustand', 'Fehlgeschlagen'],
   ['Note', 'Payment cancelled'],
+  ['Outcome', 'Failed: insufficient funds'],
+  ['Outcome', 'Declined (51)'],
+  ['Outcome', 'Declined by bank'],
+  ['Outcome', 'Not paid'],
 ] as const)('a row whose %s is %s is refused until --where names that column', async ([title, cell]) => {
   await expect(read(file(title, cell))).rejects.toThrow(new RegExp(`^Line 3, column "${title}".* --where`))
   expect((await read(file(title, cell), { where: [[title, 'Settled']] })).rows).toHaveLength(1)

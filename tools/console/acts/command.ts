@@ -38,7 +38,7 @@ export function commandOf(act: Act, person: Person, version: string | null): str
         value: act.value ? oneLine(jsonOf('value', act.value)) : 'JSON',
       })
     case 'acceptChanged':
-      return on('redrive', act.id, { 'accept-changed': true })
+      return on('redrive', act.id, { 'accept-changed': true, override: act.override })
     case 'cancel':
       return on(act.act, act.id, { 'no-resend': act.resend === false })
     case 'redriveMessage':

@@ -31,7 +31,7 @@ const ACTS: Readonly<Record<Act['act'], Shape>> = {
   resolve: { id: text, effect: optional(text), ...PROOF },
   redrive: { id: text, isDelayed: optional(flag), override: optional(flag) },
   signal: { id: text, name: text, value: optional(text) },
-  acceptChanged: { id: text },
+  acceptChanged: { id: text, override: optional(flag) },
   cancel: { id: text, resend: optional(flag) },
   finish: {
     id: text,

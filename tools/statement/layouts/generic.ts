@@ -30,7 +30,7 @@ export const UNPAID: RegExp = oneOf(
 
 /** A whole cell that may say that its row has moved no money. */
 export const FAILURE: RegExp = oneOf(
-  `(payment|transaction|charge|card)?(${UNPAID.source.slice(1, -1)}|unpaid|unsuccessful|error|reverted)`,
+  `(payment|transaction|charge|card)?(${UNPAID.source.slice(1, -1)}|unpaid|notpaid|unsuccessful|error|reverted)`,
   'fehlgeschlagen abgelehnt abgebrochen storniert échouée? refusée? annulée? fallid[oa] rechazad[oa] fallit[oa]',
 )
 export const STATUS_COLUMN: RegExp = oneOf('(payment|transaction|charge)?(status|state|result)')

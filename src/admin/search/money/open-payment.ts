@@ -17,6 +17,7 @@ export interface Payer {
   readonly steps: ReadonlyMap<string, StepRecord>
   /** The wait that has not ended yet. */
   readonly wait: Wait | undefined
+  readonly isFinished: boolean
   readonly hasSucceeded: boolean
   /** The signals that `whenUnused` of its kind declares to be payments. */
   readonly paymentSignals: readonly string[]

@@ -39,8 +39,18 @@ export async function readPayer(
   const { unsearched } = search
   const rows = (await ifAllowed(unsearched, 'the results of calls', () => jobs.steps(id, { mayBeStale: true }))) ?? []
   const hasSucceeded = state === 'succeeded'
+  const isFinished = hasSucceeded || state === 'rejected'
   const steps = new Map(rows.map((step) => [step.name, step]))
-  const payer = { steps, hasSucceeded, paymentSignals, wait: undefined, used: [], unused: [], refundKinds: [] }
+  const payer = {
+    steps,
+    isFinished,
+    hasSucceeded,
+    paymentSignals,
+    wait: undefined,
+    used: [],
+    unused: [],
+    refundKinds: [],
+  }
   if (paymentSignals.length === 0 && !rows.some(isOfWait)) return payer
 
   const ownIds = rows.flatMap((step) => (step.effect ? (providerIdIn(resultText(search, id, step)) ?? []) : []))
@@ -55,7 +65,7 @@ export async function readPayer(
     const { unused, refundKinds } = await unusedPaymentsOf(store, search, id)
     const foreign = hasSucceeded ? used.filter((payment) => !ownIds.includes(payment)) : []
     const returned = await returnedBy(store, id, scope, foreign)
-    const wait = hasSucceeded || state === 'rejected' ? undefined : (await jobs.find(id))?.wait
+    const wait = isFinished ? undefined : (await jobs.find(id))?.wait
     return { wait, used: used.filter((one) => !returned.includes(one)), unused: [...unused, ...returned], refundKinds }
   }
   return { ...payer, used, ...(await ifAllowed(unsearched, 'waits', read)) }

@@ -10,6 +10,7 @@ import { LOOKS_PROVEN } from '../../../contracts/store/job/step-formats.ts'
 import type { Store } from '../../../contracts/store/store.ts'
 import { perform } from '../../../domain/act/perform.ts'
 import type { StoredFacts } from '../../../domain/payment/facts.ts'
+import { paymentStateOf } from '../../../domain/payment/state.ts'
 import { endedWithoutAnswer, isInDoubt, isRefusedResult } from '../../../domain/stored/call-doubt.ts'
 import { providerIdIn } from '../../../domain/stored/call-hashes.ts'
 import { accountedRowsOf } from '../../comparison/accounted-rows.ts'
@@ -88,7 +89,7 @@ function rowsBeside(
   const unknown = rows.filter(({ id }) => id === undefined || !known.some(({ providerId }) => providerId === id))
   return Array.from({ length: Math.max(0, left) }, (_, at): Result => {
     const { id: providerId, amount, currency = further.currency } = unknown.at(at - left) ?? {}
-    const isOther = amount !== undefined && further.amount !== undefined && Number(amount) !== Number(further.amount)
+    const isOther = known.some(({ result }) => result === 'applied') && Number(amount) < Number(further.amount)
     return {
       ...further,
       providerId,
@@ -119,9 +120,16 @@ function recordedOf(
     return { ...facts, result: mayBeApplied ? 'in-doubt' : 'none' }
   }
   if (isRefusedResult(step?.effect)) return { ...facts, result: 'none' }
-  const providerId = providerIdIn(resultText(search, operation, step))
+  const text = resultText(search, operation, step)
+  const providerId = providerIdIn(text)
   if (entries.some(({ cause }) => cause === 'failed')) return { ...facts, providerId, result: 'none', cause: 'failed' }
+  const isUnpaid = paymentStateOf(JSON.parse(text))?.isUnpaid
+  // Calls from before `facts.direction` have none.
+  if (direction === undefined && isUnpaid) return { ...facts, providerId, openedId: providerId, result: 'open' }
   if (!opened.has(effect)) return { ...facts, providerId, result: 'applied' }
   const paidAs = opened.get(effect)
-  return { ...facts, providerId: paidAs ?? providerId, openedId: providerId, result: paidAs ? 'applied' : 'open' }
+  if (paidAs === undefined) return { ...facts, providerId, openedId: providerId, result: 'open' }
+  // A job that has ended without success has refunded a charge of its own, which shows it.
+  const isKnown = paidAs === providerId || isUnpaid || payer.isFinished || step?.effect?.delivery === 'at-least-once'
+  return { ...facts, providerId: paidAs, openedId: providerId, result: 'applied', ...(!isKnown && { isAssumed: true }) }
 }
