@@ -21,6 +21,8 @@ const ANSWER_MS = 30_000
 const KEPT_MAX = 50
 
 const kept = new Map<string, unknown>()
+/** The questions that a page shows now. The session is asked once, and must outlast all others. */
+const open = new Set<{ readonly key: string }>()
 const changes = new Shared(0)
 
 /** Makes every open question be asked again now. */
@@ -41,6 +43,8 @@ export function useRead<Name extends keyof Reads>(
   const [last, setLast] = useState<{ readonly key: string; readonly failure?: Failure }>()
   useEffect(() => {
     const left = new AbortController()
+    const reader = { key }
+    open.add(reader)
     let timer: ReturnType<typeof setTimeout> | undefined
     async function poll(): Promise<void> {
       let failure: Failure | undefined
@@ -56,6 +60,7 @@ export function useRead<Name extends keyof Reads>(
     }
     void poll()
     return () => {
+      open.delete(reader)
       left.abort()
       clearTimeout(timer)
     }
@@ -69,5 +74,6 @@ export function useRead<Name extends keyof Reads>(
 function keep(key: string, answer: unknown): void {
   kept.delete(key)
   kept.set(key, answer)
-  for (const oldest of [...kept.keys()].slice(0, -KEPT_MAX)) kept.delete(oldest)
+  const closed = new Set(kept.keys()).difference(new Set([...open].map((reader) => reader.key)))
+  for (const oldest of [...closed].slice(0, -KEPT_MAX)) kept.delete(oldest)
 }

@@ -110,13 +110,13 @@ export function withoutAmounts({ tenant, operations, paymentJobs, gap, calls }: 
   return orderMoney({ tenant, operations, paymentJobs, gap }, bare)
 }
 
-/** Whether other operations have taken money for this order, or may have, and not all of it has gone back. */
+/** Whether other operations have taken money for this order or may have, or a statement shows a charge of `id`, and not all of it has gone back. */
 export function isPaidByOthers({ calls }: OrderMoney, id: string): boolean {
   if (having(calls, 'in-doubt', 'open').some((one) => one.direction === 'in' && one.operation !== id)) return true
   const applied = having(calls, 'applied').filter(({ isOtherRow }) => isOtherRow !== true)
   const charges = applied.filter(({ direction }) => direction === 'in')
-  const own = new Set(charges.flatMap(({ operation, providerId }) => (operation === id ? (providerId ?? []) : [])))
-  const paid = charges.filter(({ operation }) => operation !== id)
+  const paid = charges.filter(({ operation, extra }) => operation !== id || extra === 'accounted')
+  const own = new Set(charges.flatMap((call) => (paid.includes(call) ? [] : (call.providerId ?? []))))
   const returned = applied.filter(({ direction, paymentId }) => direction === 'refund' && !own.has(paymentId ?? ''))
   if ([...paid, ...returned].some(({ amount }) => amount === undefined)) return paid.length > returned.length
   const minorOf = (some: readonly MoneyCall[]) =>
@@ -156,7 +156,6 @@ function summaryOf({
     ({ id, state }) =>
       state !== 'succeeded' && state !== 'rejected' && !refunds.some(({ operation }) => operation === id),
   )
-  const hasRefund = refunds.some(({ result }) => result !== 'none') || failed.length > 0
   return [
     paymentText(name, 'charged', charges ?? []),
     paymentText(name, 'paid out', payouts ?? []),
@@ -178,9 +177,10 @@ function summaryOf({
       'of a statement may be a fee or a further charge',
     ),
     ...waiting.map(({ kind }) => `The job ${kind} has not finished for a payment, and may still refund it.`),
-    paid > 0 && !hasRefund && waiting.length === 0 && 'No refund was found.',
+    paid > 0 && refunds.length === 0 && waiting.length === 0 && 'No refund was found.',
     calls.some(({ extra }) => extra === 'listed') && 'The recorded result lacks a call, which waits for a person.',
-    calls.some(({ extra }) => extra === 'accounted') && 'A person has accounted for a call that the result lacks.',
+    calls.some(({ extra }) => extra === 'accounted') &&
+      'A person has accounted for a call that the operation has not recorded.',
     gap && GAPS[gap],
   ]
     .filter(Boolean)

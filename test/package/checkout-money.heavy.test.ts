@@ -69,6 +69,17 @@ const ENDINGS: [string, Ending, string | RegExp][] = [
     `${ONCE} One refund failed after the provider had accepted it: 42.00 EUR.`,
   ],
   ['webhook lost', (shop, order) => shop.pay(order).then(() => shop.work(HOLD_MINUTES)), REFUNDED],
+  [
+    'webhook lost, and refund refused',
+    async (shop, order) => {
+      await shop.pay(order)
+      const { id, amount } = shop.intentOf(order)
+      shop.standIn.refunds.push({ payment_intent: id, amount, status: 'succeeded' } as Refund)
+      await shop.work(HOLD_MINUTES)
+      shop.standIn.refunds.pop()
+    },
+    `${ONCE} One refund had no effect: 42.00 EUR.`,
+  ],
 ]
 
 async function waiting(shop: SeatShop, seat?: string): Promise<string> {

@@ -9,14 +9,17 @@
 import type { AuditQuestion } from '../../contracts/store/admin/inspector.ts'
 import type { StepRecord } from '../../contracts/store/job/job-store.ts'
 import type { Store } from '../../contracts/store/store.ts'
-import { rowMemoName } from '../../domain/stored/row-memo-name.ts'
+import { isRowMemo, rowMemoName } from '../../domain/stored/row-memo-name.ts'
 import { INSTANT_MAX_MS } from '../period.ts'
 import type { CallSearch } from '../search/calls.ts'
 import { ifAllowed } from '../search/shared-state.ts'
+import { rowName } from './row-parts.ts'
 
-interface Accounted {
+export interface Accounted {
   /** How many rows a person has accepted for the call, its own included. */
   readonly count: number
+  /** So many of them are accepted by their place alone, because their act has named no id. */
+  readonly byPlace: number
   /** Oldest first. One may be the call's own row, such as after a difference of amounts. */
   readonly rows: readonly { id?: string; amount?: string; currency?: string }[]
 }
@@ -37,17 +40,32 @@ export async function accountedRowsOf(
     const undo = own.findIndex(({ rows }) => rows === null)
     const valid = undo === -1 ? own : own.slice(0, undo)
     const rows = new Map<string, Accounted['rows'][number]>()
+    let [count, byPlace] = [0, 0]
     for (const act of valid.toReversed()) {
       const name = rowMemoName(effect, act.rows ?? 0, act.row ?? -1)
       const stored = steps.find((step) => step.name === name)?.result
       const text = stored && search.opened('result', { operation: id, effect: name, text: stored })?.text
-      if (!text) continue
-      const row = JSON.parse(text) as Accounted['rows'][number]
+      const row = text ? (JSON.parse(text) as Accounted['rows'][number]) : undefined
       // Another statement may list the same row in another place.
-      rows.set(row.id === undefined ? name : `${row.id} ${Number(row.amount)}`, row)
+      if (row !== undefined) rows.set(row.id === undefined ? name : rowName(row), row)
+      if (row?.id === undefined) count = byPlace = act.rows ?? 0
+      else count = Math.max(count, act.rows ?? 0)
     }
-    return { count: valid[0]?.rows ?? 0, rows: [...rows.values()] }
+    return { count, byPlace, rows: [...rows.values()] }
   }
+}
+
+/** Undefined unless an act has named a row of the call by its id. */
+export async function namedRowsOf(
+  store: Store<unknown>,
+  search: CallSearch,
+  { operation, effect }: { readonly operation: string; readonly effect: string },
+): Promise<Accounted | undefined> {
+  const read = () => store.jobs.steps(operation, { mayBeStale: true, mayLeaveOut: true })
+  const steps = (await ifAllowed(search.unsearched, 'the results of calls', read)) ?? []
+  if (!steps.some(isRowMemo)) return undefined
+  const accounted = (await accountedRowsOf(store, search, operation, steps))({ effect, atMs: 0 })
+  return accounted.rows.some(({ id }) => id !== undefined) ? accounted : undefined
 }
 
 /** The ids of the operations. It reads the whole audit, because no index has these hashes. */
@@ -61,14 +79,9 @@ export async function operationsWithAccountedRow(
   const found = new Set<string>()
   for (const subject of new Set(acts.map((act) => act.subject))) {
     const [id = ''] = subject.split('/')
-    const read = () => store.jobs.steps(id, { mayBeStale: true, mayLeaveOut: true })
-    const steps = (await ifAllowed(search.unsearched, 'the results of calls', read)) ?? []
     // Two ids may have one hash, and the row may be erased or taken back.
-    const { rows } = (await accountedRowsOf(store, search, id, steps))({
-      effect: subject.slice(id.length + 1),
-      atMs: 0,
-    })
-    if (rows.some((row) => row.id === wanted)) found.add(id)
+    const named = await namedRowsOf(store, search, { operation: id, effect: subject.slice(id.length + 1) })
+    if (named?.rows.some((row) => row.id === wanted)) found.add(id)
   }
   return [...found]
 }

@@ -226,5 +226,5 @@ export const KEEP_LONGER =
   'A monthly statement needs more than the default retention of 30 days. Raise retentionMs, or compare shorter periods sooner.'
 export const ROWS_UNDONE = 'Next: a comparison reports the differences of this call again.'
 export const ROWS_ACCOUNTED =
-  'Next: a comparison reports only further rows of this call. Nothing is sent to the provider. To undo this, repeat it with --rows none.'
+  'Next: a comparison reports only other rows of this call. Nothing is sent to the provider. To undo this, repeat it with --rows none.'
 export const NO_SUCH_CALL = 'No stored operation has this id and a call of this name.'

@@ -186,7 +186,7 @@ export const FINDING_STEPS: Record<FindingState, NextStep> = {
 }
 
 export const ACCOUNT_STEP: NextStep = [
-  "Look at all calls of the operation first, because one may be the other's refund. A listed refund or reversal needs no undo, but check at the provider that no more was returned than was paid. Refund or accept the rest. Then close one call, one operation, or all calls of an effect that needs no refund",
+  "Look at all calls of the operation first, because one may be the other's refund. A refund that has failed is still owed. Any other refund or reversal needs no undo, but check at the provider that no more was returned than was paid. Refund or accept the rest. Then close one call, one operation, or all calls of an effect that needs no refund",
   actCommand('account PROVIDER_KEY'),
   actCommand('account ID'),
   actCommand('account --all --effect NAME'),

@@ -218,7 +218,7 @@ export const NEEDS_OVERRIDE = 'To charge all the same, add --override (`override
 
 /** It leaves the reference and the amount out, which not every operator may see. */
 export const PAID_ALREADY =
-  'Another operation has paid the reference of its call, may have paid it, or is about to, and no refund has returned that.'
+  'Another call has paid its reference, may have paid it, or is about to, and no refund has returned that.'
 
 export const REFERENCES_UNREAD =
   'References are encrypted with a key that this process lacks, so another operation may have paid. Give a command the keys with --config.'

@@ -37,7 +37,9 @@ export class PaidReferences {
       found.add(id)
       this.#lacksKeys = true
     }
-    const orders = (await moneyOf(this.#engine, ids, new Set())).filter(({ operations }) => operations.length > 1)
+    const orders = (await moneyOf(this.#engine, ids, new Set())).filter(
+      ({ operations, calls }) => operations.length > 1 || calls.some(({ extra }) => extra === 'accounted'),
+    )
     for (const id of ids) {
       for (const order of orders) {
         const unpaid = order.calls.filter((call) => call.operation === id && mayBeSent(call))

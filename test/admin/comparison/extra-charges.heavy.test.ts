@@ -43,19 +43,19 @@ describe.each(searchedStores(sharedMongo))('on %s', (_name, harness) => {
     const stored = async () => (await store.jobs.steps(id)).map(({ name, result }) => name + result).join()
     await account(id, 2, { ...FEE, amount: '-0.35' })
     for (const rows of [3, 3]) await account(id, rows, EXTRA)
-    expect(await accounted(id)).toEqual({ count: 3, rows: [FEE, EXTRA] })
+    expect(await accounted(id)).toMatchObject({ count: 3, rows: [FEE, EXTRA] })
     expect([await find('ch_extra'), await find('ch_other')]).toEqual([[id], []])
     expect((await stored()).includes('ch_extra')).toBe(keys === undefined)
     expect(JSON.stringify([await once.admin.audit(), await once.admin.show({ id })])).not.toMatch(/ch_extra|#row/)
 
     await account(id, null)
-    expect([await accounted(id), await find('ch_extra')]).toEqual([{ count: 0, rows: [] }, []])
+    expect([await accounted(id), await find('ch_extra')]).toMatchObject([{ count: 0, rows: [] }, []])
     await account(id, 2, EXTRA)
-    expect(await accounted(id)).toEqual({ count: 2, rows: [EXTRA] })
+    expect(await accounted(id)).toMatchObject({ count: 2, rows: [EXTRA] })
 
     await once.admin.erase({ scope: 'acme' }, ANN)
     expect(await account(id, 3, FEE)).toBe('accounted')
-    expect([await accounted(id), await find('ch_extra')]).toEqual([{ count: 3, rows: [] }, []])
+    expect([await accounted(id), await find('ch_extra')]).toMatchObject([{ count: 3, rows: [] }, []])
     expect(await stored()).not.toMatch(/ch_extra|fee_1/)
   })
 
@@ -68,7 +68,22 @@ describe.each(searchedStores(sharedMongo))('on %s', (_name, harness) => {
     await once.run(order, (op) => charge(op).then(() => Promise.reject(new Error('down')))).catch(() => {})
     await account(id, 2, EXTRA)
     expect(JSON.stringify(await once.run(order, charge))).toContain('ch_1')
-    expect(await accounted(id)).toEqual({ count: 2, rows: [EXTRA] })
+    expect(await accounted(id)).toMatchObject({ count: 2, rows: [EXTRA] })
+  })
+
+  test.for(MODES)('an act accepts the row that it names and no other, in any order: %s', async ([, keys]) => {
+    const { once, account, accounted } = await open(keys)
+    const id = await pay(once, 'order-1', { id: 'ch_1' })
+    async function reported(...extra: StatementRow[]) {
+      const rows = [...extra, { ...EXTRA, id: 'ch_1' }].map((row) => ({ ...row, reference: 'order-1' }))
+      const period = { fromMs: Date.now() - 86_400_000, toMs: Date.now() + 86_400_000 }
+      const { differences } = await once.admin.compare(rows, { effect: 'charge', ...period })
+      return differences.map(({ row }) => row?.id)
+    }
+    await account(id, 3, FEE)
+    expect([await reported(EXTRA, FEE), await reported(FEE, EXTRA)]).toEqual([['ch_extra'], ['ch_extra']])
+    await account(id, 2, EXTRA)
+    expect([await reported(EXTRA, FEE), await accounted(id)]).toMatchObject([[], { count: 3 }])
   })
 
   test.for(MODES)('the difference of an extra charge names its refund: %s', async ([, keys]) => {

@@ -105,6 +105,16 @@ describe.each(searchedStores(sharedMongo))('on %s', (_name, harness) => {
     expect(charged.toSorted()).toEqual(['a', 'b'])
   })
 
+  test("a refused call's own row in a statement counts as a payment", async () => {
+    const { admin, refuse } = await open()
+    await refuse('a/1')
+    await admin.accountForRows(
+      { id: idOf('a/1'), effect: 'charge', rows: 1, row: { id: 'ch_9', amount: '12.50' } },
+      ANN,
+    )
+    expect(await admin.redrive({ id: idOf('a/1') }, ANN)).toBe('needsOverride')
+  })
+
   test('a charge in doubt counts as a payment', async () => {
     const { admin, refuse, lose } = await open()
     await refuse('a/1')

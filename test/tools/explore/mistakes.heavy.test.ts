@@ -7,9 +7,9 @@ import { delivered, failureOf, waited } from './shop.ts'
 vi.setConfig({ testTimeout: 1_200_000 })
 
 test('a payment that arrives while a cancel compensates is only listed with `signal`, and refunded with `deliver`', async () => {
-  const only = '4 cancel, 7 early paid'
-  const { problem, story } = await failureOf({ ...waited(), only })
+  const { problem, story } = await failureOf({ ...waited(), only: '4 cancel, 7 early paid' })
   expect(story.join('\n')).toContain('! early paid: early\nwait: release; rejected')
   expect(problem).toMatch(/1 kept, seat none.*wait is unaccounted/s)
-  expect(await explore({ ...delivered(), only })).toMatchObject({ schedules: 1 })
+  // The same moments. A kind with `whenUnused` first stores a note, which is one more commit.
+  expect(await explore({ ...delivered(), only: '5 cancel, 8 early paid' })).toMatchObject({ schedules: 1 })
 })

@@ -15,7 +15,7 @@ import { isRefund, type OrderMoney, orderMoney } from '../../order-money.ts'
 import { checkId } from '../../reference.ts'
 import { type CallSearch, callSearch } from '../calls.ts'
 import { ifAllowed } from '../shared-state.ts'
-import { paymentOfRefundJob, readPayer } from './payer.ts'
+import { paymentOfRefundJob, readPayer, showsPaid } from './payer.ts'
 import { jobsOfPayments } from './refund-jobs.ts'
 import { type Call, type Result, resultsOf } from './results.ts'
 
@@ -63,6 +63,8 @@ class Orders {
   readonly #refundKinds = new Set<string>()
   /** The ids of the payments that their refund jobs have declared unpaid, with their order. */
   readonly #unpaid = new Map<string, Order>()
+  /** Those that their refund jobs have read as paid. */
+  readonly #paid = new Map<string, Order>()
 
   constructor(engine: Engine<unknown>, search: CallSearch) {
     this.#engine = engine
@@ -99,11 +101,12 @@ class Orders {
     })
   }
 
-  /** A payment's refund job knows that it was never made, or else the amount of a payment without a call. */
+  /** A payment's refund job knows whether it was made, and the amount of a payment without a call. */
   #withRefundJob(result: Result, order: Order, all: readonly Result[]): Result {
     const { providerId = '' } = result
     if (result.result === 'open' && this.#unpaid.get(providerId) === order)
       return { ...result, result: 'none', cause: 'unpaid' }
+    if (result.result === 'open' && this.#paid.get(providerId) === order) return { ...result, result: 'applied' }
     const refunds = all.filter(({ paymentId }) => paymentId === providerId)
     return result.amount === undefined && refunds.length === 1 ? { ...result, amount: refunds[0]?.amount } : result
   }
@@ -166,7 +169,7 @@ class Orders {
     const byId = Map.groupBy(payments, ({ providerId }) => providerId)
     const found = await jobsOfPayments(this.#engine, this.#search, payments, this.#refundKinds)
     for (const [{ id, kind, state }, { order }] of found) order.paymentJobs.push({ id, kind, state })
-    await this.#readUnpaid(found)
+    await this.#readOpenPayments(found)
     const jobs = new Map(found.map(([{ id }, payment]) => [id, payment]))
     await this.#add([...jobs.keys()])
     await this.#addMatching('facts', [...byId.keys()])
@@ -183,13 +186,16 @@ class Orders {
     }
   }
 
-  async #readUnpaid(jobs: readonly (readonly [OperationRow, { paymentId: string; order: Order }])[]): Promise<void> {
+  async #readOpenPayments(
+    jobs: readonly (readonly [OperationRow, { paymentId: string; order: Order }])[],
+  ): Promise<void> {
     const results = [...this.#results.values()].flat()
     const open = new Set(results.flatMap(({ result, providerId }) => (result === 'open' ? providerId : [])))
     for (const [{ id }, { paymentId, order }] of jobs.filter(([, payment]) => open.has(payment.paymentId))) {
       const read = () => this.#engine.store.jobs.steps(id, { mayLeaveOut: true, mayBeStale: true })
       const steps = await ifAllowed(this.#search.unsearched, 'the results of calls', read)
       if (hasMark(steps ?? [], UNPAID_MARK)) this.#unpaid.set(paymentId, order)
+      else if (steps?.some((step) => showsPaid(this.#search, id, step, paymentId))) this.#paid.set(paymentId, order)
     }
   }
 

@@ -12,7 +12,7 @@ import { keyInPayload } from '../../../domain/job/naming/key-in-payload.ts'
 import { isSignal } from '../../../domain/job/step/signal-value-and-answers.ts'
 import { uuidOf } from '../../../domain/operation/identity.ts'
 import { UNDONE_CALL, UNUSED_PAYMENT } from '../../../domain/payment/refund-signals.ts'
-import { paymentStateOf } from '../../../domain/payment/state.ts'
+import { paymentObjectOf, paymentStateOf } from '../../../domain/payment/state.ts'
 import { providerIdIn, providerIdOf } from '../../../domain/stored/call-hashes.ts'
 import { signalName } from '../../../domain/stored/wait-names.ts'
 import { memberOf } from '../../../shared/unknown-values.ts'
@@ -86,6 +86,14 @@ export function resultText(search: CallSearch, operation: string, step: StepReco
   return (
     (step && search.opened('result', { operation, effect: step.name, text: step.result ?? 'null' })?.text) ?? 'null'
   )
+}
+
+/** Whether a look of a payment's refund job has found it paid. The look need not keep the payment's id. */
+export function showsPaid(search: CallSearch, operation: string, step: StepRecord, paymentId: string): boolean {
+  if (step.effect?.delivery !== 'at-least-once' || step.state !== 'done' || step.isLeftOut) return false
+  const text = resultText(search, operation, step)
+  const isOfPayment = (providerIdIn(text) ?? paymentId) === paymentId
+  return isOfPayment && memberOf(JSON.parse(text), 'status') === (paymentObjectOf(paymentId)?.paidStatus ?? 'succeeded')
 }
 
 function valueOf(search: CallSearch, operation: string, signal: StepRecord | undefined): unknown {

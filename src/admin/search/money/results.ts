@@ -13,7 +13,7 @@ import type { StoredFacts } from '../../../domain/payment/facts.ts'
 import { paymentStateOf } from '../../../domain/payment/state.ts'
 import { endedWithoutAnswer, isInDoubt, isRefusedResult } from '../../../domain/stored/call-doubt.ts'
 import { providerIdIn } from '../../../domain/stored/call-hashes.ts'
-import { accountedRowsOf } from '../../comparison/accounted-rows.ts'
+import { type Accounted, accountedRowsOf } from '../../comparison/accounted-rows.ts'
 import { decimalOf } from '../../minor-unit-conversion.ts'
 import type { MoneyCall } from '../../order-money.ts'
 import type { CallSearch } from '../calls.ts'
@@ -23,7 +23,6 @@ import { resultText } from './payer.ts'
 
 export type Call = CallRow & StoredFacts
 export type Result = Omit<MoneyCall, 'isRepeated'>
-type Accounted = ReturnType<Awaited<ReturnType<typeof accountedRowsOf>>>
 
 /** Each call has one result, and one more for each extra call or payment of its step. @param calls - All of the operation `id`. */
 export async function resultsOf(
@@ -83,7 +82,7 @@ function withExtraCalls(call: Call, recorded: Result, further: Result, entries: 
 function rowsBeside(
   known: readonly Result[],
   further: Result,
-  { count, rows }: Accounted = { count: 0, rows: [] },
+  { count, rows }: Accounted = { count: 0, byPlace: 0, rows: [] },
 ): Result[] {
   const left = count - known.filter(({ result, cause }) => result !== 'none' || cause === 'failed').length
   const unknown = rows.filter(({ id }) => id === undefined || !known.some(({ providerId }) => providerId === id))
