@@ -16,7 +16,7 @@ interface Props {
 interface TextProps extends Props {
   readonly type?: 'text' | 'number' | 'datetime-local'
   readonly step?: number
-  readonly placeholder?: string
+  readonly placeholder?: string | undefined
   readonly required?: boolean
   readonly suggestions?: readonly string[]
 }

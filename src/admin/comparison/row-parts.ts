@@ -21,8 +21,3 @@ export function partsToAccountFor({ id, amount, currency }: AccountedRow): Accou
   }
   return Object.values(parts).some(Boolean) ? parts : undefined
 }
-
-/** A fee may have the id of its charge. */
-export function rowName({ id, amount }: AccountedRow): string {
-  return `${id} ${Number(amount)}`
-}

@@ -14,3 +14,8 @@ export function rowMemoName(effect: string, rows: number, idHash: number): strin
 export function isRowMemo({ name }: { readonly name: string }): boolean {
   return name.startsWith(PREFIX)
 }
+
+/** Tells the rows of one call apart. A fee may have the id of its charge. */
+export function rowName({ id, amount }: Partial<Record<'id' | 'amount', string | undefined>>): string {
+  return `${id} ${Number(amount)}`
+}

@@ -1,7 +1,7 @@
 /** An extra charge of a statement: its refund, and its row after a person has accounted for it. */
 import { Readable } from 'node:stream'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { accountedRowsOf, operationsWithAccountedRow } from '../../../src/admin/comparison/accounted-rows.ts'
+import { accountedRowsOf, operationsWithAccountedRow } from '../../../src/admin/search/accounted-rows.ts'
 import { CallSearch } from '../../../src/admin/search/calls.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'

@@ -15,8 +15,18 @@ import { definedKind, type KeyedKind, type LiveKind, PARENT } from '../kind.ts'
 import { checkName } from '../naming/step-name.ts'
 import type { LeaseSettings, Payer, Refunds } from '../options.ts'
 import { isClosedByOperator } from '../start/start.ts'
-import type { FailedRefunds } from '../wait/failed-refund.ts'
 import type { SignalAnswer } from './signal-value-and-answers.ts'
+
+export interface FailedRefunds<Payment> {
+  /**
+   * Reports that a refund which the provider had accepted has failed, as when a bank returns it. The refund is listed for a person,
+   * and no longer counts in the answer about its order's money. Inside a guarded transaction it commits with that transaction.
+   *
+   * @param refundId - The `id` in the result of the job's call.
+   * @throws {Error} The payment's job has stored no such call. Let the provider repeat its webhook.
+   */
+  failed(payment: Payment, refundId: string | number): Promise<void>
+}
 
 /** The options of `once.define`, without those that are the same for every refund kind. */
 export interface RefundOptions<Tx, Payment, Result>

@@ -3,7 +3,6 @@
  * which a prepared statement may get whatever its values are. After a change, `npx vitest run test/adapters/stores/postgres/sql -u` writes the
  * file again, and its difference is reviewed like code.
  */
-import { readFileSync } from 'node:fs'
 import pg from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
 import { sqlFiles } from '../../../../../scripts/build/sql-modules.ts'

@@ -1,5 +1,5 @@
 /**
- * Accounted rows: reads the rows of statements that people have accounted for (./row-memo.ts).
+ * Accounted rows: reads the rows of statements that people have accounted for (../comparison/row-memo.ts).
  *
  * The audit says which memos count, so an undo takes them back even if an earlier release has made it.
  *
@@ -9,11 +9,10 @@
 import type { AuditQuestion } from '../../contracts/store/admin/inspector.ts'
 import type { StepRecord } from '../../contracts/store/job/job-store.ts'
 import type { Store } from '../../contracts/store/store.ts'
-import { isRowMemo, rowMemoName } from '../../domain/stored/row-memo-name.ts'
+import { isRowMemo, rowMemoName, rowName } from '../../domain/stored/row-memo-name.ts'
 import { INSTANT_MAX_MS } from '../period.ts'
-import type { CallSearch } from '../search/calls.ts'
-import { ifAllowed } from '../search/shared-state.ts'
-import { rowName } from './row-parts.ts'
+import type { CallSearch } from './calls.ts'
+import { ifAllowed } from './shared-state.ts'
 
 export interface Accounted {
   /** How many rows a person has accepted for the call, its own included. */
