@@ -91,7 +91,7 @@ describe('cli', () => {
     expect(real.stdout.trim().split('\n')).toEqual([
       ...files.map(({ name }) => `applied ${name}`),
       `installed revision ${(await shippedFunctions()).revision} of the functions`,
-      ...INDEX_FILES.flatMap(({ name, optional }) => (optional === undefined ? `built index ${name}` : [])),
+      ...INDEX_FILES.map(({ name }) => `built index ${name}`),
       `schema effectively_once is at version ${files.at(-1)?.version}`,
     ])
     expect((await cli(['migrate'], env)).stdout).toMatch(/nothing to do\n$/)

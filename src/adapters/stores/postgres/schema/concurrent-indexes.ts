@@ -51,7 +51,7 @@ export async function lackingIndexes(
     const row = rows.find(({ name }) => name === file.name) ?? {}
     const isInvalid = row['is_valid'] === false
     const isWanted =
-      file.optional === undefined || asked.includes(file.optional) || isInvalid || Number(row['bytes']) === 0
+      file.optional === undefined || asked.includes(file.optional) || isInvalid || Number(row['bytes'] ?? 0) === 0
     if (row['is_valid'] === true || !isWanted) return []
     const [isOwner, isBuilding] = [row['is_owner'] === true, row['is_building'] === true]
     return [{ ...file, isInvalid, isOwner, isBuilding, tableBytes: Number(row['bytes']), pid: String(row['pid']) }]
