@@ -6,7 +6,6 @@
 
 import { useEffect, useRef } from 'preact/hooks'
 import type { Hit, HitCall } from '../../src/admin/search/query.ts'
-import { toldOrders } from '../../src/admin/search/told-orders.ts'
 import { linkTo, linkToStory, type Parameters, place } from '../data/place.ts'
 import { refresh, useRead } from '../data/read.ts'
 import { useShared } from '../data/shared.ts'
@@ -114,9 +113,9 @@ function Hits({ text, after }: { readonly text: string; readonly after: string |
   const linkOf = ({ type, id }: Hit) => linkToStory(type === 'message' ? { messageId: id } : { id })
   return (
     <Answered loaded={useRead('search', { text, after }, Infinity)}>
-      {({ hits, money: older, summary, unsearched, after: next }) => (
+      {({ hits, money = [], summary, unsearched, after: next }) => (
         <>
-          <Money money={toldOrders({ hits, money: older })} />
+          <Money money={money} />
           {hits.length === 0 ? (
             <div class="card">
               <Empty icon="search" title="Nothing found">

@@ -1,7 +1,6 @@
 /** Each ending of the starter `checkout` has one answer about its money, by each of its ids, in the command and in the console. */
 import { expect, test } from 'vitest'
 import type { Event, Intent, Refund } from '../../examples/starters/checkout/stand-in.ts'
-import { toldOrders } from '../../src/admin/search/told-orders.ts'
 import { actReads, performers } from '../../tools/console/acts/index.ts'
 import { stateReads } from '../../tools/console/reads/index.ts'
 import { cliOn } from '../support/scenes/list.ts'
@@ -89,7 +88,7 @@ async function waiting(shop: SeatShop, seat?: string): Promise<string> {
 }
 
 const inConsole = async (shop: SeatShop, text: string) =>
-  toldOrders(await stateReads().search(shop.admin, { text })).map(({ summary }) => summary)
+  ((await stateReads().search(shop.admin, { text })).money ?? []).map(({ summary }) => summary)
 
 test.for(ENDINGS)('an order that ends as %s', async ([, end, expected]) => {
   const shop = await SeatShop.open()
@@ -128,7 +127,7 @@ test("a customer's double charge is told among six orders, and from a later page
   const twice = [expect.stringContaining(`${order} was charged twice`)]
   expect(await inConsole(shop, 'customer-1')).toEqual(twice)
   const page = await shop.admin.find({ scope: 'customer-1', limit: 4 })
-  expect([toldOrders(page).map(({ summary }) => summary), page.unsearched]).toEqual([twice, []])
+  expect([page.money?.map(({ summary }) => summary), page.unsearched]).toEqual([twice, []])
 })
 
 test("an operator's signal takes only a payment, and none of another order", async () => {

@@ -62,7 +62,10 @@ export interface Reads {
   session: { given: Nothing; answer: Session }
   attention: { given: Nothing; answer: Attention }
   unaccounted: { given: Nothing; answer: readonly (ListedCall & WithMoney & { readonly order: string })[] }
-  /** `text` is any id, reference or key, a customer, or a customer and a key with white space between them. */
+  /**
+   * `text` is any id, reference or key, a customer, or a customer and a key with white space between them. The answer's `money` has
+   * the orders that the page tells in full.
+   */
   search: { given: { text: string; after?: string | undefined }; answer: Hits }
   story: { given: TimelineReference; answer: Story }
   subject: { given: { id: string }; answer: WithSubjects }
