@@ -125,9 +125,10 @@ create index operation_parent on :schema.operation (parent) where parent is not 
 create index operation_refused on :schema.operation (refused_at, id) where refused_at is not null;
 
 -- From indexes/operation_scope.sql
--- why:      lists the operations of one customer in a period.
+-- why:      lists the operations of one customer in a period. Its condition holds for every row, but only a statement that compares
+--           the scope implies it. So statistics of an empty table cannot lead other statements here by `created_at` alone.
 -- optional: scope
-create index operation_scope on :schema.operation (scope collate "C", created_at);
+create index operation_scope on :schema.operation (scope collate "C", created_at) where scope is not null;
 
 -- From indexes/operation_troubled.sql
 -- why:      finds failed jobs and abandoned requests among any number of healthy jobs, which have no entry in it.
