@@ -117,7 +117,7 @@ test('the timeline of an abandoned order says that its call has only opened a pa
   expect(ofCall.at(-1)?.text).toBe('the call open opened a payment')
 })
 
-test("a customer's double charge is told among six orders, and from a later page", async () => {
+test("the search names a customer's double charge among six orders, and on a later page", async () => {
   const shop = await SeatShop.open()
   const order = await waiting(shop)
   await sell(shop, order)

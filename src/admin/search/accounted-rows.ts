@@ -58,12 +58,12 @@ export async function accountedRowsOf(
 export async function namedRowsOf(
   store: Store<unknown>,
   search: CallSearch,
-  { operation, effect }: { readonly operation: string; readonly effect: string },
+  { operation, effect, atMs = 0 }: { readonly operation: string; readonly effect: string; readonly atMs?: number },
 ): Promise<Accounted | undefined> {
   const read = () => store.jobs.steps(operation, { mayBeStale: true, mayLeaveOut: true })
   const steps = (await ifAllowed(search.unsearched, 'the results of calls', read)) ?? []
   if (!steps.some(isRowMemo)) return undefined
-  const accounted = (await accountedRowsOf(store, search, operation, steps))({ effect, atMs: 0 })
+  const accounted = (await accountedRowsOf(store, search, operation, steps))({ effect, atMs })
   return accounted.rows.some(({ id }) => id !== undefined) ? accounted : undefined
 }
 

@@ -7,7 +7,7 @@
 import type { OrderMoney } from '../order-money.ts'
 import type { Hits } from './query.ts'
 
-/** Among more orders, only the double charges are told, and the rows have the rest. */
+/** With more orders, the page summarises only the double charges. Its rows show the other orders. */
 const ORDERS_TOLD = 3
 
 export function toldOrders({ hits, money = [] }: Pick<Hits, 'hits' | 'money'>): OrderMoney[] {

@@ -43,32 +43,32 @@ describe.each(searchedStores(sharedMongo))('on %s', (_name, harness) => {
     const stored = async () => (await store.jobs.steps(id)).map(({ name, result }) => name + result).join()
     await account(id, 2, { ...FEE, amount: '-0.35' })
     for (const rows of [3, 3]) await account(id, rows, EXTRA)
-    expect(await accounted(id)).toMatchObject({ count: 3, rows: [FEE, EXTRA] })
+    expect(await accounted(id)).toEqual({ count: 3, byPlace: 0, rows: [FEE, EXTRA] })
     expect([await find('ch_extra'), await find('ch_other')]).toEqual([[id], []])
     expect((await stored()).includes('ch_extra')).toBe(keys === undefined)
     expect(JSON.stringify([await once.admin.audit(), await once.admin.show({ id })])).not.toMatch(/ch_extra|#row/)
 
     await account(id, null)
-    expect([await accounted(id), await find('ch_extra')]).toMatchObject([{ count: 0, rows: [] }, []])
+    expect([await accounted(id), await find('ch_extra')]).toEqual([{ count: 0, byPlace: 0, rows: [] }, []])
     await account(id, 2, EXTRA)
-    expect(await accounted(id)).toMatchObject({ count: 2, rows: [EXTRA] })
+    expect(await accounted(id)).toEqual({ count: 2, byPlace: 0, rows: [EXTRA] })
 
     await once.admin.erase({ scope: 'acme' }, ANN)
     expect(await account(id, 3, FEE)).toBe('accounted')
-    expect([await accounted(id), await find('ch_extra')]).toMatchObject([{ count: 3, rows: [] }, []])
+    expect([await accounted(id), await find('ch_extra')]).toEqual([{ count: 3, byPlace: 3, rows: [] }, []])
     expect(await stored()).not.toMatch(/ch_extra|fee_1/)
   })
 
   test.for(MODES)('an unfinished operation continues after its row was accounted for: %s', async ([, keys]) => {
     const { once, accounted, account } = await open(keys)
-    const order = { scope: 'acme', key: 'order-7f3a', payload: null }
+    const order = { scope: 'acme', key: crypto.randomUUID(), payload: null }
     const { id } = identify(order.scope, order.key)
     const charge = (op: LiveOp<unknown>) =>
       op.effect('charge', { request: null, delivery: 'keyed', call: () => 'ch_1' })
     await once.run(order, (op) => charge(op).then(() => Promise.reject(new Error('down')))).catch(() => {})
     await account(id, 2, EXTRA)
     expect(JSON.stringify(await once.run(order, charge))).toContain('ch_1')
-    expect(await accounted(id)).toMatchObject({ count: 2, rows: [EXTRA] })
+    expect(await accounted(id)).toEqual({ count: 2, byPlace: 0, rows: [EXTRA] })
   })
 
   test.for(MODES)('an act accepts the row that it names and no other, in any order: %s', async ([, keys]) => {
